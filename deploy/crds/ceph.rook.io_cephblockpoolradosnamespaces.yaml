@@ -103,32 +103,30 @@ spec:
                     type: string
                   remoteNamespace:
                     description: |-
-                      RemoteNamespace is the namespace on the other cluster; the same name as
-                      here when unset. Changing it needs mirroring to be turned off first.
+                      RemoteNamespace is the namespace in the other cluster. It defaults to the local name. Turn mirroring off before
+                      you change it.
                     type: string
                   snapshotSchedules:
                     description: |-
-                      SnapshotSchedules are when mirror snapshots of all images here are
-                      taken; they matter for mode "image". A schedule that is removed here is
-                      removed from Ceph.
+                      SnapshotSchedules say when mirror snapshots of the namespace's images are taken, for mode "image". A schedule
+                      that is removed here is removed from Ceph.
                     items:
                       description: SnapshotScheduleSpec specifies when snapshots are
                         taken.
                       properties:
                         interval:
-                          description: |-
-                            Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
-                            1h.
+                          description: 'Interval is the time between snapshots: a
+                            number with m (minutes), h (hours) or d (days), such as
+                            1h.'
                           type: string
                         path:
-                          description: |-
-                            Path is the directory of a filesystem that the schedule covers; unused
-                            for pools of images.
+                          description: Path is the directory of a filesystem that
+                            the schedule covers. Block pools ignore it.
                           type: string
                         startTime:
                           description: |-
-                            StartTime is when the first one is taken, in the form 2006-01-02T15:04:05,
-                            or a time of day such as 14:00:00-05:00 for images. Default: midnight UTC.
+                            StartTime is when the first snapshot is taken, in the form 2006-01-02T15:04:05. For images, it may be a time of
+                            day such as 14:00:00-05:00. Default: midnight UTC.
                           type: string
                       type: object
                     type: array
@@ -147,8 +145,9 @@ spec:
                     instead'
                   rule: self == oldSelf
               peerClientProfile:
-                description: 'PeerClientProfile is the clusterID of the mirrored counterpart
-                  at the peer. Default: what the peer reports.'
+                description: |-
+                  PeerClientProfile is the clusterID that the peer cluster uses for its copy of this namespace. Default: the one
+                  that the peer reports.
                 maxLength: 253
                 pattern: ^[a-zA-Z0-9._-]+$
                 type: string
@@ -239,7 +238,8 @@ spec:
                             or "tx-only".
                           type: string
                         mirror_uuid:
-                          description: MirrorUUID identifies the other cluster's mirroring.
+                          description: MirrorUUID is the mirror UUID that Ceph reports
+                            for the other cluster.
                           type: string
                         site_name:
                           description: SiteName is the other cluster's site name.
@@ -250,8 +250,8 @@ spec:
                       type: object
                     type: array
                   remote:
-                    description: Remote is the counterpart in the peer cluster. It
-                      keeps its value while the peer is unreachable.
+                    description: Remote says where the peer cluster keeps its copies.
+                      It keeps its value while the peer is unreachable.
                     properties:
                       clusterID:
                         description: ClusterID is the peer's CSI client profile for
@@ -296,8 +296,8 @@ spec:
                     type: string
                   lastSyncedSnapshot:
                     description: |-
-                      LastSyncedSnapshot is the recovery point, in RFC 3339: the time of the newest mirror snapshot
-                      that was copied completely, for the image where that is oldest. It leaves out UnsyncedImages.
+                      LastSyncedSnapshot is the recovery point, in RFC 3339. Each image has a newest mirror snapshot that was copied
+                      completely, and this is the oldest of their times. UnsyncedImages do not count.
                     type: string
                   oldestImage:
                     description: OldestImage is the image that determines LastSyncedSnapshot.
@@ -365,9 +365,8 @@ spec:
                         description: ImageHealth is the health of the mirrored images.
                         type: string
                       image_states:
-                        description: |-
-                          ImageStates counts mirrored images by state, under the name of Ceph
-                          releases that mirror groups too.
+                        description: ImageStates counts mirrored images by state.
+                          Ceph releases that also mirror groups use this key.
                         nullable: true
                         properties:
                           error:
@@ -401,9 +400,8 @@ spec:
                             type: integer
                         type: object
                       states:
-                        description: |-
-                          States counts mirrored images by state, under the name that Ceph uses
-                          up to Tentacle.
+                        description: States counts mirrored images by state. Ceph
+                          uses this key up to Tentacle.
                         nullable: true
                         properties:
                           error:
@@ -473,16 +471,15 @@ spec:
                     description: SnapshotSchedules are all schedules in Ceph, including
                       manually added ones.
                     items:
-                      description: |-
-                        SnapshotSchedulesSpec is the schedules of one level: a pool, a RADOS namespace of it, or one
-                        image.
+                      description: SnapshotSchedulesSpec holds the schedules of a
+                        pool, of one of its RADOS namespaces, or of one image.
                       properties:
                         image:
                           description: Image is the image; "-" or empty when the schedule
                             is for all images.
                           type: string
                         items:
-                          description: Items are the schedules of this level.
+                          description: Items are the schedules.
                           items:
                             description: SnapshotSchedule is one mirror snapshot schedule
                               as Ceph reports it.

@@ -105,8 +105,8 @@ spec:
                           certificate. Default: false.'
                         type: boolean
                       sendCloudEvents:
-                        description: 'SendCloudEvents sends in the form of CloudEvents.
-                          Default: false.'
+                        description: 'SendCloudEvents sends notifications in the CloudEvents
+                          format. Default: false.'
                         type: boolean
                       uri:
                         description: URI is the address to POST to.
@@ -161,8 +161,8 @@ spec:
                         x-kubernetes-map-type: atomic
                       uri:
                         description: |-
-                          URI is the address of a Kafka broker. User and password can be in it, but belong in the
-                          Secrets below.
+                          URI is the address of a Kafka broker. It may contain the user and password, but prefer userSecretRef and
+                          passwordSecretRef.
                         maxLength: 8192
                         minLength: 1
                         type: string
@@ -202,14 +202,13 @@ spec:
                 minLength: 1
                 type: string
               opaqueData:
-                description: OpaqueData is sent along with each notification, as it
-                  is.
+                description: OpaqueData is sent unchanged with each notification.
                 maxLength: 8192
                 type: string
               persistent:
                 description: |-
-                  Persistent queues notifications until they are delivered, so client requests do not wait.
-                  Default: false; requests wait for delivery.
+                  Persistent queues notifications until they are delivered, so client requests do not wait. By default, requests
+                  wait for the delivery.
                 type: boolean
             required:
             - endpoint

@@ -64,9 +64,8 @@ spec:
                 additionalProperties:
                   type: string
                 description: |-
-                  Caps are the user's capabilities: for "mon", "mgr", "osd" and "mds" each
-                  a capability string such as "profile rbd pool=volumes". They are
-                  replaced as a whole when they change, and the key stays the same.
+                  Caps are the user's capabilities. They map "mon", "mgr", "osd" and "mds" to strings such as "profile rbd
+                  pool=volumes". A change replaces all of them and keeps the key.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               name:
@@ -76,15 +75,13 @@ spec:
                 type: string
               removeSecret:
                 description: |-
-                  RemoveSecret true writes no Secret, and deletes the one that was
-                  written; the user stays in Ceph. Set it back to false to have the key
-                  written again.
+                  RemoveSecret deletes the Secret with the key and writes no new one. The user stays in Ceph. Set it back to false
+                  to have the key written again.
                 type: boolean
               secretName:
                 description: |-
-                  SecretName is the Secret that the key is written to, in the same namespace;
-                  "rook-ceph-client-<metadata.name>" when unset. It must not be a Secret with a different
-                  owner.
+                  SecretName is the Secret in this namespace that the key is written to. It must not have another owner. Default:
+                  "rook-ceph-client-<metadata.name>".
                 type: string
                 x-kubernetes-validations:
                 - message: 'secretName cannot change after creation: create another
@@ -112,8 +109,8 @@ spec:
                             generation or a higher one'
                           rule: self >= oldSelf
                       keyRotationPolicy:
-                        description: KeyRotationPolicy is Disabled (also when empty)
-                          or KeyGeneration.
+                        description: KeyRotationPolicy is Disabled or KeyGeneration.
+                          An empty value means Disabled.
                         enum:
                         - ""
                         - Disabled
@@ -121,8 +118,8 @@ spec:
                         type: string
                       keyType:
                         description: |-
-                          KeyType is the cipher for new keys. Changing it rotates the CSI keys and, with the policy
-                          KeyGeneration, those of peers and clients. Daemons get it at their next rotation.
+                          KeyType is the cipher for new keys. Changing it rotates the CSI keys. With the policy KeyGeneration, it also
+                          rotates the keys of peers and clients. Daemons get it at their next rotation.
                         enum:
                         - aes
                         - aes256k
@@ -154,8 +151,8 @@ spec:
                     type: string
                   keyGeneration:
                     description: |-
-                      KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                      key from before generations were counted).
+                      KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                      counted.
                     format: int32
                     type: integer
                   keyType:

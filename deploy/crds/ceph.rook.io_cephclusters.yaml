@@ -117,9 +117,8 @@ spec:
                     type: string
                   type: object
                 description: |-
-                  CephConfig are settings in the mons' configuration database: by section
-                  (global, mon, osd, osd.3, client.rgw.a, ...) and by option name. A
-                  setting that is removed here is removed from the database.
+                  CephConfig sets options in the mons' configuration database, by section (global, mon, osd, osd.3, client.rgw.a,
+                  ...) and option name. An option that is removed here is removed from the database.
                 nullable: true
                 type: object
               cephConfigFromSecret:
@@ -139,9 +138,8 @@ spec:
                     type: object
                     x-kubernetes-map-type: atomic
                   type: object
-                description: |-
-                  CephConfigFromSecret are settings as in cephConfig whose values come from Secrets in this
-                  namespace.
+                description: CephConfigFromSecret is like cephConfig, with values
+                  from Secrets in this namespace.
                 nullable: true
                 type: object
               cephVersion:
@@ -179,15 +177,14 @@ spec:
                 properties:
                   allowUninstallWithVolumes:
                     description: |-
-                      AllowUninstallWithVolumes lets the deletion proceed while PersistentVolumes of this cluster
-                      exist. Their data is lost with confirmation. Default: false.
+                      AllowUninstallWithVolumes lets the deletion proceed while PersistentVolumes of this cluster exist. If
+                      confirmation is set, their data is lost. Default: false.
                     type: boolean
                   confirmation:
                     description: |-
-                      Confirmation yes-really-destroy-data deletes the mons' data on the nodes
-                      and wipes the OSDs' disks when the object is deleted. Set it just before
-                      deleting: from then on the cluster is no longer reconciled. Empty: data
-                      stays.
+                      Confirmation, if it is yes-really-destroy-data, deletes the mons' data on the nodes and wipes the OSDs' disks
+                      when the object is deleted. Set it just before deleting, because the cluster is then no longer reconciled. If it
+                      is empty, the data stays.
                     nullable: true
                     pattern: ^$|^yes-really-destroy-data$
                     type: string
@@ -208,8 +205,8 @@ spec:
                         type: integer
                       method:
                         description: |-
-                          Method is quick (default: signatures only, seconds) or complete (the whole
-                          disk, hours).
+                          Method is quick (the default), which erases only signatures and takes seconds, or complete, which overwrites the
+                          whole disk and takes hours.
                         enum:
                         - complete
                         - quick
@@ -217,15 +214,14 @@ spec:
                     type: object
                   wipeDevicesFromOtherClusters:
                     description: |-
-                      WipeDevicesFromOtherClusters lets a new OSD take a chosen disk that holds an OSD of another
-                      Ceph cluster, and destroys that data. Default: false, such a disk is left alone.
+                      WipeDevicesFromOtherClusters lets a new OSD take a selected disk that holds an OSD of another Ceph cluster, and
+                      destroys that data. By default, such a disk is left alone.
                     type: boolean
                 type: object
               continueUpgradeAfterChecksEvenIfNotHealthy:
                 description: |-
-                  ContinueUpgradeAfterChecksEvenIfNotHealthy continues with the next OSD even if placement
-                  groups did not get clean in waitTimeoutForHealthyOSDInMinutes. Default: false, the upgrade
-                  waits.
+                  ContinueUpgradeAfterChecksEvenIfNotHealthy continues with the next OSD even if placement groups did not get clean
+                  in waitTimeoutForHealthyOSDInMinutes. By default, the upgrade waits.
                 type: boolean
               crashCollector:
                 description: CrashCollector gathers crash dumps of daemons on each
@@ -247,12 +243,13 @@ spec:
                     description: CephFS configures mounts of filesystems.
                     properties:
                       fuseMountOptions:
-                        description: FuseMountOptions for ceph-fuse, comma-separated.
+                        description: FuseMountOptions are the options of ceph-fuse,
+                          separated by commas.
                         type: string
                       kernelMountOptions:
                         description: |-
-                          KernelMountOptions for the kernel client, comma-separated, for example ms_mode=secure. It
-                          applies to mounts created from now on.
+                          KernelMountOptions are the kernel client's options, separated by commas, for example ms_mode=secure. They apply
+                          to new mounts.
                         type: string
                     type: object
                   readAffinity:
@@ -284,7 +281,8 @@ spec:
                     description: Enabled turns on the dashboard.
                     type: boolean
                   port:
-                    description: 'Port of the dashboard. 0: 8443 with ssl, 7000 without.'
+                    description: Port is the dashboard's port. If unset or 0, it is
+                      8443 with ssl and 7000 without.
                     maximum: 65535
                     minimum: 0
                     type: integer
@@ -305,22 +303,21 @@ spec:
                   sslCertificateRef:
                     description: |-
                       SSLCertificateRef is a Secret of type kubernetes.io/tls in the cluster's namespace, whose certificate the
-                      dashboard serves if ssl is true. A renewed certificate is applied by itself. If the field is removed, a
-                      self-signed certificate replaces the Secret's.
+                      dashboard serves if ssl is true. A renewed certificate is applied automatically. If the field is removed, the
+                      dashboard gets a self-signed certificate.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     type: string
                   urlPrefix:
-                    description: URLPrefix is the path under which it is served, for
-                      a proxy in front.
+                    description: URLPrefix is the path under which the dashboard is
+                      served behind a proxy.
                     type: string
                 type: object
               dataDirHostPath:
                 description: |-
-                  DataDirHostPath is the directory of each node that keeps mon stores, logs
-                  and crash dumps; an absolute path, usually /var/lib/rook. It cannot
-                  change, and its content must be removed before a new cluster uses it.
+                  DataDirHostPath is the absolute path on each node for mon stores, logs and crash dumps, usually /var/lib/rook. It
+                  cannot change, and its content must be removed before a new cluster uses it.
                 pattern: ^/(\S+)
                 type: string
                 x-kubernetes-validations:
@@ -346,8 +343,8 @@ spec:
                     type: boolean
                   osdMaintenanceTimeout:
                     description: |-
-                      OSDMaintenanceTimeout is how long, in minutes, the OSDs of a drained
-                      failure domain are kept from being marked out. 0: 30.
+                      OSDMaintenanceTimeout is how many minutes the OSDs of a drained failure domain are kept from being marked out, 30
+                      if unset or 0.
                     format: int64
                     type: integer
                   pgHealthCheckTimeout:
@@ -357,9 +354,8 @@ spec:
                     type: integer
                   pgHealthyRegex:
                     description: |-
-                      PGHealthyRegex is a regular expression (RE2) for states of placement
-                      groups that count as healthy before another failure domain is drained. Default:
-                      active, with all copies of every object.
+                      PGHealthyRegex is a regular expression (RE2) for the PG states that count as healthy before another failure
+                      domain is drained. By default, a PG must be active and have all copies of every object.
                     type: string
                 type: object
               external:
@@ -387,21 +383,21 @@ spec:
                     properties:
                       mon:
                         description: |-
-                          Monitor checks mon quorum, every 45s by default. A mon that is out of quorum for `timeout`
-                          (default 600s; 0 disables failover) is failed over.
+                          Monitor checks mon quorum, every 45s by default. A mon that is out of quorum for `timeout` is failed over. The
+                          timeout defaults to 600s, and 0 disables failover.
                         nullable: true
                         properties:
                           disabled:
                             description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for example
-                              60s.
+                            description: Interval is the time between two checks,
+                              such as 60s.
                             type: string
                           timeout:
-                            description: |-
-                              Timeout after which the check counts as failed, as a duration such as
-                              10m; 0 for never, where the check allows it.
+                            description: Timeout is how long the check may fail, such
+                              as 10m, or 0 for no limit. Only the check of mons has
+                              one.
                             type: string
                         type: object
                       osd:
@@ -413,13 +409,13 @@ spec:
                             description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for example
-                              60s.
+                            description: Interval is the time between two checks,
+                              such as 60s.
                             type: string
                           timeout:
-                            description: |-
-                              Timeout after which the check counts as failed, as a duration such as
-                              10m; 0 for never, where the check allows it.
+                            description: Timeout is how long the check may fail, such
+                              as 10m, or 0 for no limit. Only the check of mons has
+                              one.
                             type: string
                         type: object
                       status:
@@ -431,13 +427,13 @@ spec:
                             description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for example
-                              60s.
+                            description: Interval is the time between two checks,
+                              such as 60s.
                             type: string
                           timeout:
-                            description: |-
-                              Timeout after which the check counts as failed, as a duration such as
-                              10m; 0 for never, where the check allows it.
+                            description: Timeout is how long the check may fail, such
+                              as 10m, or 0 for no limit. Only the check of mons has
+                              one.
                             type: string
                         type: object
                     type: object
@@ -450,8 +446,8 @@ spec:
                           type: boolean
                         probe:
                           description: |-
-                            Probe replaces the timings of the built-in probe; a handler given here
-                            is ignored, except for an NVMe-oF gateway.
+                            Probe replaces the timings of the built-in probe. Its handler (exec, httpGet, ...) is ignored, except for an
+                            NVMe-oF gateway.
                           properties:
                             exec:
                               properties:
@@ -573,8 +569,8 @@ spec:
                           type: boolean
                         probe:
                           description: |-
-                            Probe replaces the timings of the built-in probe; a handler given here
-                            is ignored, except for an NVMe-oF gateway.
+                            Probe replaces the timings of the built-in probe. Its handler (exec, httpGet, ...) is ignored, except for an
+                            NVMe-oF gateway.
                           properties:
                             exec:
                               properties:
@@ -694,9 +690,8 @@ spec:
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                   periodicity:
-                    description: |-
-                      Periodicity of rotation: hourly, daily, weekly, monthly, 1h, 24h or 1d.
-                      Default: daily.
+                    description: 'Periodicity is how often logs are rotated: hourly,
+                      daily, weekly, monthly, 1h, 24h or 1d. Default: daily.'
                     pattern: ^$|^(hourly|daily|weekly|monthly|1h|24h|1d)$
                     type: string
                 type: object
@@ -709,8 +704,8 @@ spec:
                       node. Default: false.'
                     type: boolean
                   count:
-                    description: Count is the number of mgrs. 0 means 1; 2 is the
-                      usual choice.
+                    description: Count is the number of mgrs, 1 if unset or 0. The
+                      usual choice is 2.
                     maximum: 5
                     minimum: 0
                     type: integer
@@ -730,16 +725,16 @@ spec:
                             false.
                           type: boolean
                         name:
-                          description: Name of the module as `ceph mgr module ls`
-                            shows it.
+                          description: Name is the module's name in `ceph mgr module
+                            ls`.
                           type: string
                         settings:
-                          description: Settings of the module.
+                          description: Settings configures the module.
                           properties:
                             balancerMode:
                               description: |-
-                                BalancerMode is for the module balancer. Default: upmap. The read modes
-                                need Ceph 19 or newer on all clients.
+                                BalancerMode is the mode of the balancer module. Default: upmap. The read modes need Ceph 19 or newer on all
+                                clients.
                               enum:
                               - ""
                               - crush-compat
@@ -763,9 +758,8 @@ spec:
                     type: boolean
                   count:
                     description: |-
-                      Count is the number of mons. Use an odd number of at least 3 to survive a node failure; 1 is
-                      for testing. 0 means 3. Mons are added and removed one at a time, and never reduced from 2
-                      to 1.
+                      Count is the number of mons, 3 if unset or 0. Use an odd number of at least 3 to survive a node failure; 1 is for
+                      testing. Mons are added and removed one at a time, and never reduced from 2 to 1.
                     maximum: 9
                     minimum: 0
                     type: integer
@@ -832,8 +826,8 @@ spec:
                                 label on the nodes of the zone.
                               type: string
                             volumeClaimTemplate:
-                              description: VolumeClaimTemplate is for the mons of
-                                this zone, instead of mon.volumeClaimTemplate.
+                              description: VolumeClaimTemplate replaces mon.volumeClaimTemplate
+                                for the mons of this zone.
                               properties:
                                 metadata:
                                   properties:
@@ -953,8 +947,8 @@ spec:
                     type: object
                   volumeClaimTemplate:
                     description: |-
-                      VolumeClaimTemplate keeps mon data on a PVC each, instead of dataDirHostPath. Existing mons
-                      are replaced one at a time when it is added or removed, or names another StorageClass.
+                      VolumeClaimTemplate gives each mon a PVC for its data, instead of dataDirHostPath. Existing mons are replaced one
+                      at a time when it is added or removed, or names another StorageClass.
                     properties:
                       metadata:
                         properties:
@@ -1069,8 +1063,8 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   zones:
-                    description: 'Zones are values of failureDomainLabel: mons are
-                      spread over these.'
+                    description: Zones are the values of failureDomainLabel over which
+                      mons are spread.
                     items:
                       description: MonZoneSpec is a zone that holds mons.
                       properties:
@@ -1083,8 +1077,8 @@ spec:
                             on the nodes of the zone.
                           type: string
                         volumeClaimTemplate:
-                          description: VolumeClaimTemplate is for the mons of this
-                            zone, instead of mon.volumeClaimTemplate.
+                          description: VolumeClaimTemplate replaces mon.volumeClaimTemplate
+                            for the mons of this zone.
                           properties:
                             metadata:
                               properties:
@@ -1233,12 +1227,13 @@ spec:
                       perfCountersPrioLimit:
                         default: 5
                         description: |-
-                          PerfCountersPrioLimit is the lowest priority of the counters to serve: 10
-                          few, 0 all.
+                          PerfCountersPrioLimit is the lowest priority that a counter needs to be served. 0 serves all counters, and 10
+                          only a few.
                         format: int64
                         type: integer
                       port:
-                        description: 'Port of the exporters. Default: 9926.'
+                        description: 'Port is the port of the exporters. Default:
+                          9926.'
                         format: int32
                         maximum: 65535
                         minimum: 1
@@ -1251,8 +1246,8 @@ spec:
                         type: integer
                     type: object
                   externalMgrEndpoints:
-                    description: ExternalMgrEndpoints are the mgrs of an external
-                      cluster, as addresses.
+                    description: ExternalMgrEndpoints are the addresses of an external
+                      cluster's mgrs.
                     items:
                       description: |-
                         EndpointAddress is a tuple that describes single IP address.
@@ -1297,22 +1292,22 @@ spec:
                     nullable: true
                     type: array
                   externalMgrPrometheusPort:
-                    description: 'ExternalMgrPrometheusPort is the port of those mgrs.
-                      0: 9283.'
+                    description: ExternalMgrPrometheusPort is the metrics port of
+                      the external mgrs, 9283 if unset or 0.
                     maximum: 65535
                     minimum: 0
                     type: integer
                   interval:
-                    description: Interval between two scrapes. The default is 10s.
+                    description: 'Interval is the time between two scrapes. Default:
+                      10s.'
                     type: string
                   metricsDisabled:
                     description: 'MetricsDisabled turns off the metrics themselves:
                       the prometheus module and the exporters.'
                     type: boolean
                   port:
-                    description: |-
-                      Port of the prometheus module, its Service and its container port. 0:
-                      9283.
+                    description: Port is the port of the prometheus module, its Service
+                      and its container, 9283 if unset or 0.
                     maximum: 65535
                     minimum: 0
                     type: integer
@@ -1324,14 +1319,13 @@ spec:
                 properties:
                   addressRanges:
                     description: |-
-                      AddressRanges are the networks, as CIDRs, in which daemons have their addresses. Needed for
-                      host networking on nodes with several networks; with multus they are optional.
+                      AddressRanges are the networks, as CIDRs, in which daemons have their addresses. They are needed for host
+                      networking on nodes with several networks, and optional with multus.
                     nullable: true
                     properties:
                       cluster:
-                        description: |-
-                          Cluster are the networks between OSDs (Ceph's cluster_network). Default:
-                          the public ones.
+                        description: 'Cluster lists the networks between OSDs (Ceph''s
+                          cluster_network). Default: the public ones.'
                         items:
                           description: CIDR is a network in the form 192.168.0.0/16
                             or fd00::/64.
@@ -1339,7 +1333,7 @@ spec:
                           type: string
                         type: array
                       public:
-                        description: Public are the networks for clients and daemons
+                        description: Public lists the networks for clients and daemons
                           (Ceph's public_network).
                         items:
                           description: CIDR is a network in the form 192.168.0.0/16
@@ -1353,7 +1347,7 @@ spec:
                     nullable: true
                     properties:
                       compression:
-                        description: Compression of network traffic.
+                        description: Compression compresses network traffic.
                         nullable: true
                         properties:
                           enabled:
@@ -1361,7 +1355,7 @@ spec:
                             type: boolean
                         type: object
                       encryption:
-                        description: Encryption of network traffic.
+                        description: Encryption encrypts network traffic.
                         nullable: true
                         properties:
                           enabled:
@@ -1401,7 +1395,7 @@ spec:
                     properties:
                       clusterID:
                         description: ClusterID is the name of this Kubernetes cluster
-                          among the connected ones.
+                          in the cluster set.
                         type: string
                       enabled:
                         description: |-
@@ -1411,8 +1405,8 @@ spec:
                     type: object
                   provider:
                     description: |-
-                      Provider is empty (pod network, the default), host or multus. It can only change from or to
-                      empty. A change restarts the daemons, and one from or to host replaces the mons.
+                      Provider is empty (the pod network, the default), host or multus. To switch between host and multus, set it to
+                      empty first. A change restarts the daemons, and one from or to host replaces the mons.
                     enum:
                     - ""
                     - host
@@ -1426,9 +1420,8 @@ spec:
                   selectors:
                     additionalProperties:
                       type: string
-                    description: |-
-                      Selectors name the NetworkAttachmentDefinition, as name or
-                      namespace/name, for the keys public and cluster.
+                    description: Selectors map the keys public and cluster to a NetworkAttachmentDefinition,
+                      given as name or namespace/name.
                     nullable: true
                     type: object
                 type: object
@@ -1447,10 +1440,10 @@ spec:
                 properties:
                   timeout:
                     description: |-
-                      Timeout is how long Kubernetes must have lost a node before it is fenced, for example 2m. Ceph must
-                      not hear from the node either. While it is set, a node that someone else taints out-of-service is
-                      fenced at once, and a deleted Node with volumes once Ceph shows it to be silent, or after five minutes.
-                      Unset, nodes are fenced only on request. Zero is refused.
+                      Timeout is how long a node must be unreachable for Kubernetes before it is fenced, for example 2m. Ceph must not
+                      hear from the node either. Zero is refused. Without a timeout, nodes are fenced only on request. With one, a node
+                      that someone else taints out-of-service is fenced at once. A deleted Node with volumes is fenced once Ceph no
+                      longer hears from it, or after five minutes.
                     pattern: ^[1-9][0-9]{0,4}[hms]([0-9]{1,4}[ms]){0,2}$
                     type: string
                 type: object
@@ -1993,9 +1986,9 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
               removeOSDsIfOutAndSafeToRemove:
                 description: |-
-                  RemoveOSDsIfOutAndSafeToRemove purges an OSD that has been down and out for an hour and is
-                  safe to destroy, and deletes its Deployment. It is ignored if it was true when Castellan first
-                  saw the cluster: set it to false and to true again. Default: false.
+                  RemoveOSDsIfOutAndSafeToRemove purges an OSD that has been down and out for an hour and is safe to destroy, and
+                  deletes its Deployment. If it was already true when Castellan first saw the cluster, it is ignored until you set
+                  it to false and back to true. Default: false.
                 type: boolean
               resources:
                 additionalProperties:
@@ -2049,9 +2042,8 @@ spec:
                     properties:
                       allowedCiphers:
                         description: |-
-                          AllowedCiphers are the ciphers that mons accept. Removing one locks out
-                          every user whose key has it: rotate all keys first. Default: what the
-                          Ceph release accepts.
+                          AllowedCiphers are the ciphers that mons accept. Removing one locks out every user whose key uses it, so rotate
+                          all keys first. Default: all that the Ceph release accepts.
                         items:
                           description: 'CephxKeyType is the cipher of a cephx key:
                             aes, or aes256k from Ceph 20.2 on.'
@@ -2090,8 +2082,8 @@ spec:
                                 generation or a higher one'
                               rule: self >= oldSelf
                           keyRotationPolicy:
-                            description: KeyRotationPolicy is Disabled (also when
-                              empty) or KeyGeneration.
+                            description: KeyRotationPolicy is Disabled or KeyGeneration.
+                              An empty value means Disabled.
                             enum:
                             - ""
                             - Disabled
@@ -2099,8 +2091,8 @@ spec:
                             type: string
                           keyType:
                             description: |-
-                              KeyType is the cipher for new keys. Changing it rotates the CSI keys and, with the policy
-                              KeyGeneration, those of peers and clients. Daemons get it at their next rotation.
+                              KeyType is the cipher for new keys. Changing it rotates the CSI keys. With the policy KeyGeneration, it also
+                              rotates the keys of peers and clients. Daemons get it at their next rotation.
                             enum:
                             - aes
                             - aes256k
@@ -2132,8 +2124,8 @@ spec:
                                 generation or a higher one'
                               rule: self >= oldSelf
                           keyRotationPolicy:
-                            description: KeyRotationPolicy is Disabled (also when
-                              empty) or KeyGeneration.
+                            description: KeyRotationPolicy is Disabled or KeyGeneration.
+                              An empty value means Disabled.
                             enum:
                             - ""
                             - Disabled
@@ -2141,8 +2133,8 @@ spec:
                             type: string
                           keyType:
                             description: |-
-                              KeyType is the cipher for new keys. Changing it rotates the CSI keys and, with the policy
-                              KeyGeneration, those of peers and clients. Daemons get it at their next rotation.
+                              KeyType is the cipher for new keys. Changing it rotates the CSI keys. With the policy KeyGeneration, it also
+                              rotates the keys of peers and clients. Daemons get it at their next rotation.
                             enum:
                             - aes
                             - aes256k
@@ -2174,8 +2166,8 @@ spec:
                                 generation or a higher one'
                               rule: self >= oldSelf
                           keyRotationPolicy:
-                            description: KeyRotationPolicy is Disabled (also when
-                              empty) or KeyGeneration.
+                            description: KeyRotationPolicy is Disabled or KeyGeneration.
+                              An empty value means Disabled.
                             enum:
                             - ""
                             - Disabled
@@ -2183,8 +2175,8 @@ spec:
                             type: string
                           keyType:
                             description: |-
-                              KeyType is the cipher for new keys. Changing it rotates the CSI keys and, with the policy
-                              KeyGeneration, those of peers and clients. Daemons get it at their next rotation.
+                              KeyType is the cipher for new keys. Changing it rotates the CSI keys. With the policy KeyGeneration, it also
+                              rotates the keys of peers and clients. Daemons get it at their next rotation.
                             enum:
                             - aes
                             - aes256k
@@ -2223,11 +2215,10 @@ spec:
                         additionalProperties:
                           type: string
                         description: |-
-                          ConnectionDetails are the settings of the key management service, as upper case names.
-                          KMS_PROVIDER chooses it: vault, ibmkeyprotect, kmip or azure-kv; without it keys are stored
-                          in Kubernetes Secrets. Vault for example accepts VAULT_ADDR, VAULT_BACKEND_PATH and
-                          VAULT_AUTH_METHOD. Secret values do not belong here but in the Secrets that the settings
-                          name.
+                          ConnectionDetails are the settings of the key management service, with upper case names. KMS_PROVIDER selects
+                          vault, ibmkeyprotect, kmip or azure-kv; without it, keys are stored in Kubernetes Secrets. Vault, for example,
+                          accepts VAULT_ADDR, VAULT_BACKEND_PATH and VAULT_AUTH_METHOD. Put secret values into the Secrets that these
+                          settings name.
                         nullable: true
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
@@ -2249,13 +2240,13 @@ spec:
                 properties:
                   allowDeviceClassUpdate:
                     description: |-
-                      AllowDeviceClassUpdate lets a changed deviceClass in the config apply to existing OSDs. Data
-                      moves with it. Default: false.
+                      AllowDeviceClassUpdate applies a changed deviceClass in the config to existing OSDs, which moves data. Default:
+                      false.
                     type: boolean
                   allowOsdCrushWeightUpdate:
                     description: |-
-                      AllowOsdCrushWeightUpdate raises an OSD's CRUSH weight after its volume grew. Data moves
-                      with it. Default: false.
+                      AllowOsdCrushWeightUpdate raises an OSD's CRUSH weight after its volume has grown, which moves data. Default:
+                      false.
                     type: boolean
                   backfillFullRatio:
                     description: |-
@@ -2287,7 +2278,7 @@ spec:
                       ^/dev/disk/by-path/pci-.*
                     type: string
                   devices:
-                    description: Devices are disks by name.
+                    description: Devices lists disks by name.
                     items:
                       description: Device is one disk, partition or logical volume.
                       properties:
@@ -2332,8 +2323,8 @@ spec:
                     properties:
                       confirmation:
                         description: |-
-                          Confirmation yes-really-migrate-osds allows OSDs to be destroyed and recreated one at a
-                          time, each after its data was copied elsewhere.
+                          Confirmation, if it is yes-really-migrate-osds, allows OSDs to be destroyed and recreated one at a time, each
+                          after its data was copied elsewhere.
                         pattern: ^$|^yes-really-migrate-osds$
                         type: string
                     type: object
@@ -2345,7 +2336,7 @@ spec:
                     nullable: true
                     type: number
                   nodes:
-                    description: Nodes are nodes by name, each with its own device
+                    description: Nodes lists nodes by name, each with its own device
                       selection.
                     items:
                       description: Node is the device selection on one node.
@@ -2353,7 +2344,7 @@ spec:
                         config:
                           additionalProperties:
                             type: string
-                          description: Config are settings of new OSDs of this node.
+                          description: Config holds settings for this node's new OSDs.
                           nullable: true
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -2368,7 +2359,7 @@ spec:
                             ^/dev/disk/by-path/pci-.*
                           type: string
                         devices:
-                          description: Devices are disks by name.
+                          description: Devices lists disks by name.
                           items:
                             description: Device is one disk, partition or logical
                               volume.
@@ -2398,9 +2389,8 @@ spec:
                           description: Name is the node's value of the label kubernetes.io/hostname.
                           type: string
                         resources:
-                          description: |-
-                            Resources are the requests and limits of the OSDs of this node, instead of those of the
-                            cluster.
+                          description: Resources are the requests and limits of this
+                            node's OSDs. They replace the cluster's.
                           nullable: true
                           properties:
                             claims:
@@ -2440,8 +2430,8 @@ spec:
                             false on the cluster.'
                           type: boolean
                         volumeClaimTemplates:
-                          description: VolumeClaimTemplates are the PVCs of OSDs on
-                            PVCs of a node. Only device sets use them.
+                          description: VolumeClaimTemplates has no effect here. Only
+                            the templates in storageClassDeviceSets create OSDs.
                           items:
                             description: VolumeClaimTemplate is a PVC template. Its
                               metadata supplies the name, labels and annotations.
@@ -2563,8 +2553,8 @@ spec:
                     type: array
                   onlyApplyOSDPlacement:
                     description: |-
-                      OnlyApplyOSDPlacement places OSDs by placement.osd, or that of their device set, without
-                      placement.all. Default: false.
+                      OnlyApplyOSDPlacement makes OSDs ignore placement.all, and use only placement.osd or their device set's
+                      placement. Default: false.
                     type: boolean
                   osdMaxUpdatesInParallel:
                     description: |-
@@ -2575,8 +2565,8 @@ spec:
                     type: integer
                   replaceSwappedDisks:
                     description: |-
-                      ReplaceSwappedDisks starts the replacement of a dead OSD when another, blank disk is in the slot of
-                      its disk. It never stops a running OSD or accepts a loss of data. Rook lacks it. Default: false.
+                      ReplaceSwappedDisks starts the replacement of a dead OSD when a blank disk takes the slot of its disk. It never
+                      stops a running OSD or accepts a loss of data. Rook does not have it. Default: false.
                     type: boolean
                   scheduleAlways:
                     description: |-
@@ -2607,11 +2597,12 @@ spec:
                             Existing OSDs change only by migration. Default: false.
                           type: boolean
                         name:
-                          description: Name of the set. It becomes part of the names
-                            of the PVCs.
+                          description: Name identifies the set, and becomes part of
+                            the names of its PVCs.
                           type: string
                         placement:
-                          description: Placement of the OSDs of this set.
+                          description: Placement selects the nodes for this set's
+                            OSDs.
                           nullable: true
                           properties:
                             nodeAffinity:
@@ -3848,8 +3839,8 @@ spec:
                       is supported.
                     properties:
                       type:
-                        description: Type of store. OSDs always use bluestore; another
-                          value is reported in the Degraded condition.
+                        description: Type names the store. OSDs always use bluestore;
+                          another value is reported in the SettingsIgnored condition.
                         enum:
                         - bluestore
                         - bluestore-rdr
@@ -3870,8 +3861,8 @@ spec:
                       `nodes` is then ignored.
                     type: boolean
                   volumeClaimTemplates:
-                    description: VolumeClaimTemplates are the PVCs of OSDs on PVCs
-                      of a node. Only device sets use them.
+                    description: VolumeClaimTemplates has no effect here. Only the
+                      templates in storageClassDeviceSets create OSDs.
                     items:
                       description: VolumeClaimTemplate is a PVC template. Its metadata
                         supplies the name, labels and annotations.
@@ -4152,8 +4143,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:
@@ -4173,8 +4164,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:
@@ -4194,8 +4185,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:
@@ -4206,7 +4197,7 @@ spec:
                         type: string
                     type: object
                   csi:
-                    description: CSI are the keys of the CSI drivers.
+                    description: CSI describes the keys of the CSI drivers.
                     properties:
                       keyCephVersion:
                         description: |-
@@ -4215,8 +4206,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:
@@ -4231,7 +4222,7 @@ spec:
                         type: integer
                     type: object
                   mgr:
-                    description: Mgr are the keys of the mgrs.
+                    description: Mgr describes the keys of the mgrs.
                     properties:
                       keyCephVersion:
                         description: |-
@@ -4240,8 +4231,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:
@@ -4261,8 +4252,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:
@@ -4273,7 +4264,7 @@ spec:
                         type: string
                     type: object
                   osd:
-                    description: OSD are the keys of the OSDs; the oldest one is shown.
+                    description: OSD describes the oldest of the OSDs' keys.
                     properties:
                       keyCephVersion:
                         description: |-
@@ -4282,8 +4273,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:
@@ -4303,8 +4294,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:
@@ -4321,7 +4312,8 @@ spec:
                     of one part of a cluster, such as its mons.
                   properties:
                     also:
-                      description: Also describes the component's other waits.
+                      description: Also describes what else the component is waiting
+                        for.
                       type: string
                     hint:
                       description: Hint is what a user can do about it.
@@ -4339,8 +4331,9 @@ spec:
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word, for example OSDNotOkToStop.
-                        It and the fields below are empty while the component is Ready.
+                      description: |-
+                        Reason is one CamelCase word, for example OSDNotOkToStop. While the component is Ready, it is empty, like object,
+                        message, hint and also.
                       type: string
                     since:
                       description: Since is when the state or the reason last changed.
@@ -4423,7 +4416,7 @@ spec:
                             OSDs' databases or WALs, and not their data.
                           type: boolean
                         model:
-                          description: Model of the disk.
+                          description: Model is the disk's model.
                           type: string
                         node:
                           description: Node is the host that holds the disk.
@@ -4435,24 +4428,25 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         path:
-                          description: Path of the disk on the node, a stable one
-                            if there is any.
+                          description: Path is the disk's path on the node, a stable
+                            one if possible.
                           type: string
                         serial:
-                          description: Serial number that is printed on the disk.
+                          description: Serial is the serial number that is printed
+                            on the disk.
                           type: string
                         slot:
-                          description: Slot of the disk in its enclosure, if the node
-                            knows it.
+                          description: Slot is the disk's slot in its enclosure, if
+                            the node knows it.
                           type: string
                         smartFailed:
                           description: SMARTFailed is true if the disk itself reports
                             that it is failing.
                           type: boolean
                         wearPercent:
-                          description: WearPercent is how much of its rated life the
-                            disk has used. From 100, the disk is worn out. It is set
-                            with DeviceID.
+                          description: |-
+                            WearPercent is how much of its rated life the disk has used. At 100 or more, the disk is worn out. It is set
+                            together with DeviceID.
                           type: integer
                       type: object
                     type: array
@@ -4476,8 +4470,8 @@ spec:
                 description: LostNodes lists the nodes that are lost, fenced or blocklisted,
                   by name.
                 items:
-                  description: LostNode is a node that has volumes or daemons of the
-                    cluster and is lost, or one that Ceph blocklists.
+                  description: LostNode is a node that is lost while it has volumes
+                    or daemons of the cluster, or a node that Ceph blocklists.
                   properties:
                     addresses:
                       description: Addresses are the node's IP addresses as Ceph sees
@@ -4519,7 +4513,7 @@ spec:
                 type: string
               mgrUnresponsiveSince:
                 description: MgrUnresponsiveSince is when the active mgr stopped answering
-                  the operator, while that lasts.
+                  the operator. It is absent while the mgr answers.
                 format: date-time
                 type: string
               mon:
@@ -4541,16 +4535,15 @@ spec:
                 properties:
                   accepted:
                     description: |-
-                      Accepted is the last spec.network that was accepted. Daemons keep it while a change is being
+                      Accepted is the last spec.network that the operator put into effect. Daemons keep it while a change is being
                       checked or has been refused.
                     properties:
                       addressRanges:
                         description: AddressRanges are as in spec.network.
                         properties:
                           cluster:
-                            description: |-
-                              Cluster are the networks between OSDs (Ceph's cluster_network). Default:
-                              the public ones.
+                            description: 'Cluster lists the networks between OSDs
+                              (Ceph''s cluster_network). Default: the public ones.'
                             items:
                               description: CIDR is a network in the form 192.168.0.0/16
                                 or fd00::/64.
@@ -4558,8 +4551,8 @@ spec:
                               type: string
                             type: array
                           public:
-                            description: Public are the networks for clients and daemons
-                              (Ceph's public_network).
+                            description: Public lists the networks for clients and
+                              daemons (Ceph's public_network).
                             items:
                               description: CIDR is a network in the form 192.168.0.0/16
                                 or fd00::/64.
@@ -4571,7 +4564,7 @@ spec:
                         description: Connections are as in spec.network.
                         properties:
                           compression:
-                            description: Compression of network traffic.
+                            description: Compression compresses network traffic.
                             nullable: true
                             properties:
                               enabled:
@@ -4579,7 +4572,7 @@ spec:
                                 type: boolean
                             type: object
                           encryption:
-                            description: Encryption of network traffic.
+                            description: Encryption encrypts network traffic.
                             nullable: true
                             properties:
                               enabled:
@@ -4598,7 +4591,8 @@ spec:
                         description: DualStack is as in spec.network.
                         type: boolean
                       hostNetwork:
-                        description: HostNetwork is recorded as provider host instead.
+                        description: 'HostNetwork is not used: spec.network.hostNetwork
+                          is recorded as the provider host.'
                         type: boolean
                       ipFamily:
                         description: IPFamily is IPv4 or IPv6.
@@ -4608,7 +4602,7 @@ spec:
                         properties:
                           clusterID:
                             description: ClusterID is the name of this Kubernetes
-                              cluster among the connected ones.
+                              cluster in the cluster set.
                             type: string
                           enabled:
                             description: |-
@@ -4668,15 +4662,17 @@ spec:
                   Progressing, Ready, Failure, Connecting, Connected, Deleting, ...
                 type: string
               seenUnset:
-                description: SeenUnset records which destructive settings count if
-                  they are set.
+                description: |-
+                  SeenUnset records which destructive settings the operator has observed unset. Only those take effect when they
+                  are set, so a value inherited from Rook does not.
                 properties:
                   migration:
-                    description: Migration is about spec.storage.migration.confirmation.
+                    description: Migration is true once spec.storage.migration.confirmation
+                      was observed empty.
                     type: boolean
                   removeOSDsIfOutAndSafeToRemove:
-                    description: RemoveOSDsIfOutAndSafeToRemove is about the spec
-                      field of that name.
+                    description: RemoveOSDsIfOutAndSafeToRemove is true once the spec
+                      field of that name was observed false.
                     type: boolean
                 type: object
               state:
@@ -4691,8 +4687,8 @@ spec:
                       items:
                         type: integer
                       type: array
-                    description: DeprecatedOSDs are OSDs that should be recreated,
-                      as lists of ids by reason.
+                    description: DeprecatedOSDs maps a reason to the IDs of the OSDs
+                      that should be recreated for it.
                     type: object
                   deviceClasses:
                     description: DeviceClasses are the device classes that OSDs have.
@@ -4733,18 +4729,19 @@ spec:
                           description: Disk is the disk to pull.
                           properties:
                             model:
-                              description: Model of the disk.
+                              description: Model is the disk's model.
                               type: string
                             path:
-                              description: Path of the disk on the node, a stable
-                                one if there is any.
+                              description: Path is the disk's path on the node, a
+                                stable one if possible.
                               type: string
                             serial:
-                              description: Serial number that is printed on the disk.
+                              description: Serial is the serial number that is printed
+                                on the disk.
                               type: string
                             slot:
-                              description: Slot of the disk in its enclosure, if the
-                                node knows it.
+                              description: Slot is the disk's slot in its enclosure,
+                                if the node knows it.
                               type: string
                           type: object
                         forecast:
@@ -4766,7 +4763,7 @@ spec:
                           - usedPercentAfter
                           type: object
                         id:
-                          description: ID of the OSD.
+                          description: ID is the ID of the OSD.
                           type: integer
                         node:
                           description: Node is the host that holds the disk.
@@ -4783,7 +4780,7 @@ spec:
                             for example "42% (118 of 281 PGs)".
                           type: string
                         reason:
-                          description: Reason is the CamelCase form of WaitingFor,
+                          description: Reason is WaitingFor as one CamelCase word,
                             such as Draining or PGsNotClean.
                           type: string
                         since:

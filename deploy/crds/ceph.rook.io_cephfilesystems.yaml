@@ -103,9 +103,8 @@ spec:
                       type: string
                     enableCrushUpdates:
                       description: |-
-                        EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
-                        pool take effect. Default: false, since it moves data; the change is then reported and
-                        nothing is moved.
+                        EnableCrushUpdates applies a change of failureDomain, crushRoot or deviceClass to an existing pool, which moves
+                        data. By default, such a change is only reported.
                       nullable: true
                       type: boolean
                     enableRBDStats:
@@ -120,9 +119,9 @@ spec:
                         such a pool keep their metadata in a replicated pool.
                       properties:
                         algorithm:
-                          description: |-
-                            Algorithm is the plugin that computes the chunks: isa or jerasure.
-                            Default: that of the Ceph release.
+                          description: 'Algorithm is the plugin that computes the
+                            chunks: isa or jerasure. The default depends on the Ceph
+                            release.'
                           enum:
                           - isa
                           - jerasure
@@ -179,9 +178,8 @@ spec:
                         rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                     failureDomain:
                       description: |-
-                        FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
-                        osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
-                        moves data; for an erasure coded pool too.
+                        FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default), osd, rack, zone, or
+                        another type of the CRUSH map. A change creates a new CRUSH rule and moves data, also in an erasure coded pool.
                       type: string
                     mirroring:
                       description: Mirroring copies the RBD images of the pool to
@@ -207,8 +205,8 @@ spec:
                           properties:
                             secretNames:
                               description: |-
-                                SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
-                                `token` and `pool`). Ceph accepts one peer per pool.
+                                SecretNames are Secrets in this namespace, each with one peer's bootstrap token (keys `token` and `pool`). Ceph
+                                accepts one peer per pool.
                               items:
                                 type: string
                               type: array
@@ -222,19 +220,18 @@ spec:
                               are taken.
                             properties:
                               interval:
-                                description: |-
-                                  Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
-                                  1h.
+                                description: 'Interval is the time between snapshots:
+                                  a number with m (minutes), h (hours) or d (days),
+                                  such as 1h.'
                                 type: string
                               path:
-                                description: |-
-                                  Path is the directory of a filesystem that the schedule covers; unused
-                                  for pools of images.
+                                description: Path is the directory of a filesystem
+                                  that the schedule covers. Block pools ignore it.
                                 type: string
                               startTime:
                                 description: |-
-                                  StartTime is when the first one is taken, in the form 2006-01-02T15:04:05,
-                                  or a time of day such as 14:00:00-05:00 for images. Default: midnight UTC.
+                                  StartTime is when the first snapshot is taken, in the form 2006-01-02T15:04:05. For images, it may be a time of
+                                  day such as 14:00:00-05:00. Default: midnight UTC.
                                 type: string
                             type: object
                           type: array
@@ -250,10 +247,9 @@ spec:
                       additionalProperties:
                         type: string
                       description: |-
-                        Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
-                        compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
-                        and named in a condition. A parameter that is removed here reverts to Ceph's default where
-                        there is one.
+                        Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example compression_mode, pg_num or
+                        bulk. An unknown name or a value of the wrong type is reported in a condition. A parameter that is removed here
+                        reverts to Ceph's default, if there is one.
                       nullable: true
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
@@ -270,13 +266,13 @@ spec:
                           format: int64
                           type: integer
                         maxObjects:
-                          description: 'MaxObjects is the maximum number of RADOS
-                            objects. 0: no limit.'
+                          description: MaxObjects is the maximum number of RADOS objects.
+                            0 means no limit.
                           format: int64
                           type: integer
                         maxSize:
-                          description: 'MaxSize is the maximum amount of data, as
-                            a quantity such as 10Gi. 0: no limit.'
+                          description: MaxSize is the maximum amount of data, as a
+                            quantity such as 10Gi. 0 means no limit.
                           pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                           type: string
                       type: object
@@ -309,8 +305,8 @@ spec:
                           type: integer
                         requireSafeReplicaSize:
                           description: |-
-                            RequireSafeReplicaSize refuses a size of 1 if true. It must be false, and not just unset, to
-                            lower an existing pool to a size of 1. Use that size only for data that may be lost.
+                            RequireSafeReplicaSize refuses a size of 1 if true. To lower an existing pool to a size of 1, set it to false
+                            explicitly. Use that size only for data that may be lost.
                           type: boolean
                         size:
                           description: |-
@@ -325,9 +321,8 @@ spec:
                           type: string
                         targetSizeRatio:
                           description: |-
-                            TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
-                            relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
-                            forecast.
+                            TargetSizeRatio is the pool's expected share of the cluster's data, relative to the ratios of other pools. The PG
+                            autoscaler plans with it, unless it is unset or 0.
                           minimum: 0
                           type: number
                       required:
@@ -346,13 +341,13 @@ spec:
                               description: Disabled turns off the check.
                               type: boolean
                             interval:
-                              description: Interval between two checks, for example
-                                60s.
+                              description: Interval is the time between two checks,
+                                such as 60s.
                               type: string
                             timeout:
-                              description: |-
-                                Timeout after which the check counts as failed, as a duration such as
-                                10m; 0 for never, where the check allows it.
+                              description: Timeout is how long the check may fail,
+                                such as 10m, or 0 for no limit. Only the check of
+                                mons has one.
                               type: string
                           type: object
                       type: object
@@ -362,10 +357,9 @@ spec:
                 type: array
               metadataPool:
                 description: |-
-                  MetadataPool holds directories and inodes. It must be replicated, and
-                  belongs on fast disks: every metadata operation of every client waits
-                  for it. Its default name is "<filesystem>-metadata". Null, together with an
-                  empty dataPools, means that the filesystem exists in Ceph already.
+                  MetadataPool holds directories and inodes. It must be replicated, and belongs on fast disks, because every
+                  metadata operation waits for it. Its default name is "<filesystem>-metadata". If it is null and dataPools is
+                  empty, the filesystem must already exist in Ceph.
                 nullable: true
                 properties:
                   application:
@@ -399,9 +393,8 @@ spec:
                     type: string
                   enableCrushUpdates:
                     description: |-
-                      EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
-                      pool take effect. Default: false, since it moves data; the change is then reported and
-                      nothing is moved.
+                      EnableCrushUpdates applies a change of failureDomain, crushRoot or deviceClass to an existing pool, which moves
+                      data. By default, such a change is only reported.
                     nullable: true
                     type: boolean
                   enableRBDStats:
@@ -416,9 +409,8 @@ spec:
                       such a pool keep their metadata in a replicated pool.
                     properties:
                       algorithm:
-                        description: |-
-                          Algorithm is the plugin that computes the chunks: isa or jerasure.
-                          Default: that of the Ceph release.
+                        description: 'Algorithm is the plugin that computes the chunks:
+                          isa or jerasure. The default depends on the Ceph release.'
                         enum:
                         - isa
                         - jerasure
@@ -475,9 +467,8 @@ spec:
                       rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                   failureDomain:
                     description: |-
-                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
-                      osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
-                      moves data; for an erasure coded pool too.
+                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default), osd, rack, zone, or
+                      another type of the CRUSH map. A change creates a new CRUSH rule and moves data, also in an erasure coded pool.
                     type: string
                   mirroring:
                     description: Mirroring copies the RBD images of the pool to another
@@ -503,8 +494,8 @@ spec:
                         properties:
                           secretNames:
                             description: |-
-                              SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
-                              `token` and `pool`). Ceph accepts one peer per pool.
+                              SecretNames are Secrets in this namespace, each with one peer's bootstrap token (keys `token` and `pool`). Ceph
+                              accepts one peer per pool.
                             items:
                               type: string
                             type: array
@@ -518,19 +509,18 @@ spec:
                             are taken.
                           properties:
                             interval:
-                              description: |-
-                                Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
-                                1h.
+                              description: 'Interval is the time between snapshots:
+                                a number with m (minutes), h (hours) or d (days),
+                                such as 1h.'
                               type: string
                             path:
-                              description: |-
-                                Path is the directory of a filesystem that the schedule covers; unused
-                                for pools of images.
+                              description: Path is the directory of a filesystem that
+                                the schedule covers. Block pools ignore it.
                               type: string
                             startTime:
                               description: |-
-                                StartTime is when the first one is taken, in the form 2006-01-02T15:04:05,
-                                or a time of day such as 14:00:00-05:00 for images. Default: midnight UTC.
+                                StartTime is when the first snapshot is taken, in the form 2006-01-02T15:04:05. For images, it may be a time of
+                                day such as 14:00:00-05:00. Default: midnight UTC.
                               type: string
                           type: object
                         type: array
@@ -546,10 +536,9 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
-                      compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
-                      and named in a condition. A parameter that is removed here reverts to Ceph's default where
-                      there is one.
+                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example compression_mode, pg_num or
+                      bulk. An unknown name or a value of the wrong type is reported in a condition. A parameter that is removed here
+                      reverts to Ceph's default, if there is one.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
@@ -566,13 +555,13 @@ spec:
                         format: int64
                         type: integer
                       maxObjects:
-                        description: 'MaxObjects is the maximum number of RADOS objects.
-                          0: no limit.'
+                        description: MaxObjects is the maximum number of RADOS objects.
+                          0 means no limit.
                         format: int64
                         type: integer
                       maxSize:
-                        description: 'MaxSize is the maximum amount of data, as a
-                          quantity such as 10Gi. 0: no limit.'
+                        description: MaxSize is the maximum amount of data, as a quantity
+                          such as 10Gi. 0 means no limit.
                         pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                         type: string
                     type: object
@@ -605,8 +594,8 @@ spec:
                         type: integer
                       requireSafeReplicaSize:
                         description: |-
-                          RequireSafeReplicaSize refuses a size of 1 if true. It must be false, and not just unset, to
-                          lower an existing pool to a size of 1. Use that size only for data that may be lost.
+                          RequireSafeReplicaSize refuses a size of 1 if true. To lower an existing pool to a size of 1, set it to false
+                          explicitly. Use that size only for data that may be lost.
                         type: boolean
                       size:
                         description: |-
@@ -621,9 +610,8 @@ spec:
                         type: string
                       targetSizeRatio:
                         description: |-
-                          TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
-                          relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
-                          forecast.
+                          TargetSizeRatio is the pool's expected share of the cluster's data, relative to the ratios of other pools. The PG
+                          autoscaler plans with it, unless it is unset or 0.
                         minimum: 0
                         type: number
                     required:
@@ -642,27 +630,26 @@ spec:
                             description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for example
-                              60s.
+                            description: Interval is the time between two checks,
+                              such as 60s.
                             type: string
                           timeout:
-                            description: |-
-                              Timeout after which the check counts as failed, as a duration such as
-                              10m; 0 for never, where the check allows it.
+                            description: Timeout is how long the check may fail, such
+                              as 10m, or 0 for no limit. Only the check of mons has
+                              one.
                             type: string
                         type: object
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
               metadataServer:
-                description: MetadataServer is the MDS daemons.
+                description: MetadataServer configures the MDS daemons.
                 properties:
                   activeCount:
                     description: |-
-                      ActiveCount is the number of MDS ranks, 1 to 50. More ranks share the load of many clients
-                      only if their directories are spread over ranks (see pinning in
-                      CephFilesystemSubVolumeGroup). Lowering it stops one rank at a time, its directories moving
-                      to the others.
+                      ActiveCount is the number of MDS ranks, 1 to 50. More ranks share the load of many clients only if their
+                      directories are spread over ranks (see pinning in CephFilesystemSubVolumeGroup). Lowering it stops one rank at a
+                      time and moves its directories to the others.
                     format: int32
                     maximum: 50
                     minimum: 1
@@ -682,9 +669,8 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   cacheMemoryLimitFactor:
                     description: |-
-                      CacheMemoryLimitFactor is the fraction of the memory limit that becomes
-                      mds_cache_memory_limit, from 0.0 to 1.0; 0.5 when unset. An MDS may use well over its cache
-                      size for a while, so a factor near 1 gets it killed.
+                      CacheMemoryLimitFactor is the fraction of the memory limit that becomes mds_cache_memory_limit, from 0.0 to 1.0.
+                      Default: 0.5. An MDS may use well over its cache size for a while, so with a factor near 1 it runs out of memory.
                     maximum: 1
                     minimum: 0
                     type: number
@@ -713,8 +699,8 @@ spec:
                         type: boolean
                       probe:
                         description: |-
-                          Probe replaces the timings of the built-in probe; a handler given here
-                          is ignored, except for an NVMe-oF gateway.
+                          Probe replaces the timings of the built-in probe. Its handler (exec, httpGet, ...) is ignored, except for an
+                          NVMe-oF gateway.
                         properties:
                           exec:
                             properties:
@@ -1369,10 +1355,9 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   standbyCount:
                     description: |-
-                      StandbyCount is the number of standby daemons. Default: activeCount with activeStandby
-                      or if Rook 1.18 or older ran standbys without it,
-                      otherwise 0. With activeStandby it must be at least activeCount, because a standby-replay
-                      daemon can take over only the rank that it follows.
+                      StandbyCount is the number of standby daemons. It defaults to activeCount if activeStandby is set or if the
+                      filesystem has standbys from Rook 1.18 or older, and otherwise to 0. With activeStandby it must be at least
+                      activeCount, because a standby-replay daemon can take over only the rank that it follows.
                     format: int32
                     maximum: 100
                     minimum: 0
@@ -1385,8 +1370,8 @@ spec:
                         type: boolean
                       probe:
                         description: |-
-                          Probe replaces the timings of the built-in probe; a handler given here
-                          is ignored, except for an NVMe-oF gateway.
+                          Probe replaces the timings of the built-in probe. Its handler (exec, httpGet, ...) is ignored, except for an
+                          NVMe-oF gateway.
                         properties:
                           exec:
                             properties:
@@ -1501,8 +1486,8 @@ spec:
                     properties:
                       secretNames:
                         description: |-
-                          SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
-                          `token` and `pool`). Ceph accepts one peer per pool.
+                          SecretNames are Secrets in this namespace, each with one peer's bootstrap token (keys `token` and `pool`). Ceph
+                          accepts one peer per pool.
                         items:
                           type: string
                         type: array
@@ -1517,10 +1502,9 @@ spec:
                       properties:
                         duration:
                           description: |-
-                            Duration is a number and a unit, such as "24h" (the last 24 hourly
-                            ones), or several numbers each with its unit, such as "24h4w". Units:
-                            n (any), h, d, w, and those for minutes, months and years that the
-                            running Ceph release knows.
+                            Duration is one or more pairs of a count and a unit, such as "24h" (keep the last 24 hourly snapshots) or
+                            "24h4w". The units are n (any snapshot), h, d, w, and the running Ceph release's letters for minutes, months and
+                            years.
                           type: string
                         path:
                           description: Path is the directory, from the root of the
@@ -1537,19 +1521,18 @@ spec:
                         taken.
                       properties:
                         interval:
-                          description: |-
-                            Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
-                            1h.
+                          description: 'Interval is the time between snapshots: a
+                            number with m (minutes), h (hours) or d (days), such as
+                            1h.'
                           type: string
                         path:
-                          description: |-
-                            Path is the directory of a filesystem that the schedule covers; unused
-                            for pools of images.
+                          description: Path is the directory of a filesystem that
+                            the schedule covers. Block pools ignore it.
                           type: string
                         startTime:
                           description: |-
-                            StartTime is when the first one is taken, in the form 2006-01-02T15:04:05,
-                            or a time of day such as 14:00:00-05:00 for images. Default: midnight UTC.
+                            StartTime is when the first snapshot is taken, in the form 2006-01-02T15:04:05. For images, it may be a time of
+                            day such as 14:00:00-05:00. Default: midnight UTC.
                           type: string
                       type: object
                     type: array
@@ -1584,12 +1567,12 @@ spec:
                         description: Disabled turns off the check.
                         type: boolean
                       interval:
-                        description: Interval between two checks, for example 60s.
+                        description: Interval is the time between two checks, such
+                          as 60s.
                         type: string
                       timeout:
-                        description: |-
-                          Timeout after which the check counts as failed, as a duration such as
-                          10m; 0 for never, where the check allows it.
+                        description: Timeout is how long the check may fail, such
+                          as 10m, or 0 for no limit. Only the check of mons has one.
                         type: string
                     type: object
                 type: object
@@ -1618,8 +1601,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:
@@ -1692,7 +1675,8 @@ spec:
                             is known in the service map.
                           type: integer
                         filesystems:
-                          description: Filesystems are those the daemon mirrors.
+                          description: Filesystems lists the filesystems that the
+                            daemon mirrors.
                           items:
                             description: FilesystemsSpec is one filesystem that a
                               daemon mirrors.
@@ -1767,8 +1751,8 @@ spec:
                       properties:
                         lagSeconds:
                           description: |-
-                            LagSeconds is how much older LastSyncedSnapshot is than the latest scheduled snapshot. It is
-                            absent unless a schedule took both.
+                            LagSeconds is how much older LastSyncedSnapshot is than the latest scheduled snapshot. It is absent unless both
+                            are scheduled snapshots.
                           format: int64
                           type: integer
                         lastSyncedSnapshot:
@@ -1883,8 +1867,8 @@ spec:
                           description: Schedule is the interval, such as "24h".
                           type: string
                         subvol:
-                          description: Subvol is the subvolume, when the schedule
-                            is of one.
+                          description: Subvol is the subvolume, if the schedule belongs
+                            to one.
                           type: string
                       type: object
                     nullable: true

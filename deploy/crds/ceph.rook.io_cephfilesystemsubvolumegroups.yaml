@@ -99,9 +99,9 @@ spec:
                   rule: self == oldSelf
               dataPoolName:
                 description: |-
-                  DataPoolName is the data pool for new files of the group: the full name in Ceph
-                  ("myfs-data1"), not the short name in the CephFilesystem. The filesystem's first data pool
-                  when unset. A change moves no data: it applies to files written later.
+                  DataPoolName is the data pool for new files of the group. Use the full name in Ceph ("myfs-data1"), not the short
+                  name in the CephFilesystem. Default: the filesystem's first data pool. A change moves no data: it applies to
+                  files written later.
                 type: string
               filesystemName:
                 description: |-
@@ -145,8 +145,8 @@ spec:
                     type: integer
                   random:
                     description: |-
-                      Random is the chance, from 0.0 to 1.0, by which a directory loaded from
-                      disk is pinned to a random rank. Ceph recommends values up to 0.01.
+                      Random is the probability, from 0.0 to 1.0, that a directory loaded from disk is pinned to a random rank. Ceph
+                      recommends values up to 0.01.
                     maximum: 1
                     minimum: 0
                     nullable: true

@@ -98,10 +98,8 @@ spec:
                 type: boolean
               image:
                 description: |-
-                  Image is the container image of the gateway. When unset, it is the one
-                  that this operator release names for the running Ceph version, or for
-                  adopted gateways the one they had. A change restarts the gateways one
-                  by one.
+                  Image is the container image of the gateway. By default, the operator chooses it for the running Ceph version,
+                  and adopted gateways keep theirs. A change restarts the gateways one by one.
                 maxLength: 1024
                 minLength: 1
                 type: string
@@ -126,8 +124,8 @@ spec:
                     type: boolean
                   probe:
                     description: |-
-                      Probe replaces the timings of the built-in probe; a handler given here
-                      is ignored, except for an NVMe-oF gateway.
+                      Probe replaces the timings of the built-in probe. Its handler (exec, httpGet, ...) is ignored, except for an
+                      NVMe-oF gateway.
                     properties:
                       exec:
                         properties:
@@ -843,8 +841,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:
@@ -899,8 +897,8 @@ spec:
                   properties:
                     address:
                       description: |-
-                        Address survives restarts: that of the load balancer if there is one, otherwise the cluster
-                        IP of the Service.
+                        Address is the load balancer's address if there is one, and otherwise the Service's cluster IP. It survives
+                        restarts.
                       type: string
                     name:
                       description: Name is the gateway's name in Ceph, and that of

@@ -55,8 +55,8 @@ spec:
           metadata:
             type: object
           spec:
-            description: 'Spec is the desired state of the realm. Empty: a new realm
-              of this cluster.'
+            description: Spec is the desired state of the realm. An empty spec creates
+              a new realm in this cluster.
             nullable: true
             properties:
               defaultRealm:

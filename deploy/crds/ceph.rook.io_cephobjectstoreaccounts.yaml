@@ -37,8 +37,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephObjectStoreAccount is an account of an object store: users, roles and
-          buckets that belong together and share quotas. Needs Ceph 19 or newer.
+          CephObjectStoreAccount is an account of an object store: users, roles and buckets that belong together and share
+          quotas. It needs Ceph 19 or newer.
         properties:
           apiVersion:
             description: |-
@@ -62,8 +62,8 @@ spec:
             properties:
               accountID:
                 description: |-
-                  AccountID is the id of the account: RGW and 17 digits. Default: derived from the UID. It
-                  cannot change; the id of an existing account is refused.
+                  AccountID is the account's ID: "RGW" followed by 17 digits. By default, it is derived from the UID. It cannot
+                  change, and the ID of an existing account is refused.
                 maxLength: 20
                 minLength: 20
                 pattern: ^RGW\d{17}$
@@ -77,27 +77,26 @@ spec:
                 pattern: ^([0-9]{1,5}(s|m|h)){1,3}$
                 type: string
               name:
-                description: |-
-                  Name of the account in Ceph. Default: the name of this object. It can
-                  change.
+                description: 'Name is the account''s name in Ceph, and can change.
+                  Default: metadata.name.'
                 maxLength: 2048
                 minLength: 1
                 pattern: ^[a-zA-Z0-9 ._-]+$
                 type: string
               quotas:
                 description: |-
-                  Quotas limit what all users of the account may own together. maxSize is rounded up to whole KiB,
-                  and maxBuckets cannot be negative. If this was never set, limits that were set by hand stay.
+                  Quotas limit what all users of the account may own together. maxSize is rounded up to whole KiB, and maxBuckets
+                  cannot be negative. Until this field is first set, manually set limits stay.
                 properties:
                   maxBuckets:
                     description: |-
-                      MaxBuckets is the maximum number of buckets. 0: no limit; negative: none may be created.
-                      Default: that of the store, 1000.
+                      MaxBuckets is the maximum number of buckets. 0 means no limit, and a negative value forbids creating buckets.
+                      Default: the store's limit, 1000.
                     nullable: true
                     type: integer
                   maxObjects:
-                    description: 'MaxObjects is the maximum number of objects in all
-                      buckets. Negative: no limit.'
+                    description: MaxObjects is the maximum number of objects in all
+                      buckets. A negative value means no limit.
                     format: int64
                     nullable: true
                     type: integer
@@ -121,8 +120,8 @@ spec:
                     pattern: ^[\w+=,.@-]+$
                     type: string
                   skipCreate:
-                    description: 'SkipCreate creates no root user. One that exists
-                      is then deleted. Default: false.'
+                    description: 'SkipCreate creates no root user, and deletes an
+                      existing one. Default: false.'
                     type: boolean
                 type: object
               store:

@@ -65,7 +65,7 @@ spec:
             properties:
               allowCapabilitiesInNamespaces:
                 description: |-
-                  AllowCapabilitiesInNamespaces are namespaces, besides that of the store, whose users may have capabilities.
+                  AllowCapabilitiesInNamespaces lists the namespaces, besides the store's own, whose users may have capabilities.
                   "*" allows all of them. Capabilities apply to all tenants: users=read reveals every key.
                 items:
                   pattern: ^(\*|[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$
@@ -73,8 +73,8 @@ spec:
                 type: array
               allowUsersInNamespaces:
                 description: |-
-                  AllowUsersInNamespaces are namespaces, besides that of the store, whose CephObjectStoreUsers
-                  and CephBucketTopics may be created in it. "*" allows all of them.
+                  AllowUsersInNamespaces lists the namespaces, besides the store's own, whose CephObjectStoreUsers and
+                  CephBucketTopics may use the store. "*" allows all of them.
                 items:
                   type: string
                 type: array
@@ -103,16 +103,16 @@ spec:
                         type: integer
                       serviceUserSecretName:
                         description: |-
-                          ServiceUserSecretName is the Secret with the account by which the gateways
-                          check tokens: the variables of an OpenStack rc file (OS_USERNAME,
-                          OS_PASSWORD, OS_PROJECT_NAME, ...), API version 3, password type.
+                          ServiceUserSecretName is the Secret with the account that the gateways use to check tokens. It holds the
+                          variables of an OpenStack rc file (OS_USERNAME, OS_PASSWORD, OS_PROJECT_NAME, ...) for API version 3 with a
+                          password.
                         type: string
                       tokenCacheSize:
                         description: TokenCacheSize is the number of tokens to remember.
                         nullable: true
                         type: integer
                       url:
-                        description: URL of Keystone, for example https://keystone.example.net/
+                        description: Url is the URL of Keystone, for example https://keystone.example.net/
                         type: string
                     required:
                     - acceptedRoles
@@ -155,9 +155,8 @@ spec:
                     type: string
                   enableCrushUpdates:
                     description: |-
-                      EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
-                      pool take effect. Default: false, since it moves data; the change is then reported and
-                      nothing is moved.
+                      EnableCrushUpdates applies a change of failureDomain, crushRoot or deviceClass to an existing pool, which moves
+                      data. By default, such a change is only reported.
                     nullable: true
                     type: boolean
                   enableRBDStats:
@@ -172,9 +171,8 @@ spec:
                       such a pool keep their metadata in a replicated pool.
                     properties:
                       algorithm:
-                        description: |-
-                          Algorithm is the plugin that computes the chunks: isa or jerasure.
-                          Default: that of the Ceph release.
+                        description: 'Algorithm is the plugin that computes the chunks:
+                          isa or jerasure. The default depends on the Ceph release.'
                         enum:
                         - isa
                         - jerasure
@@ -231,9 +229,8 @@ spec:
                       rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                   failureDomain:
                     description: |-
-                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
-                      osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
-                      moves data; for an erasure coded pool too.
+                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default), osd, rack, zone, or
+                      another type of the CRUSH map. A change creates a new CRUSH rule and moves data, also in an erasure coded pool.
                     type: string
                   mirroring:
                     description: Mirroring copies the RBD images of the pool to another
@@ -259,8 +256,8 @@ spec:
                         properties:
                           secretNames:
                             description: |-
-                              SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
-                              `token` and `pool`). Ceph accepts one peer per pool.
+                              SecretNames are Secrets in this namespace, each with one peer's bootstrap token (keys `token` and `pool`). Ceph
+                              accepts one peer per pool.
                             items:
                               type: string
                             type: array
@@ -274,19 +271,18 @@ spec:
                             are taken.
                           properties:
                             interval:
-                              description: |-
-                                Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
-                                1h.
+                              description: 'Interval is the time between snapshots:
+                                a number with m (minutes), h (hours) or d (days),
+                                such as 1h.'
                               type: string
                             path:
-                              description: |-
-                                Path is the directory of a filesystem that the schedule covers; unused
-                                for pools of images.
+                              description: Path is the directory of a filesystem that
+                                the schedule covers. Block pools ignore it.
                               type: string
                             startTime:
                               description: |-
-                                StartTime is when the first one is taken, in the form 2006-01-02T15:04:05,
-                                or a time of day such as 14:00:00-05:00 for images. Default: midnight UTC.
+                                StartTime is when the first snapshot is taken, in the form 2006-01-02T15:04:05. For images, it may be a time of
+                                day such as 14:00:00-05:00. Default: midnight UTC.
                               type: string
                           type: object
                         type: array
@@ -295,10 +291,9 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
-                      compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
-                      and named in a condition. A parameter that is removed here reverts to Ceph's default where
-                      there is one.
+                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example compression_mode, pg_num or
+                      bulk. An unknown name or a value of the wrong type is reported in a condition. A parameter that is removed here
+                      reverts to Ceph's default, if there is one.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
@@ -315,13 +310,13 @@ spec:
                         format: int64
                         type: integer
                       maxObjects:
-                        description: 'MaxObjects is the maximum number of RADOS objects.
-                          0: no limit.'
+                        description: MaxObjects is the maximum number of RADOS objects.
+                          0 means no limit.
                         format: int64
                         type: integer
                       maxSize:
-                        description: 'MaxSize is the maximum amount of data, as a
-                          quantity such as 10Gi. 0: no limit.'
+                        description: MaxSize is the maximum amount of data, as a quantity
+                          such as 10Gi. 0 means no limit.
                         pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                         type: string
                     type: object
@@ -354,8 +349,8 @@ spec:
                         type: integer
                       requireSafeReplicaSize:
                         description: |-
-                          RequireSafeReplicaSize refuses a size of 1 if true. It must be false, and not just unset, to
-                          lower an existing pool to a size of 1. Use that size only for data that may be lost.
+                          RequireSafeReplicaSize refuses a size of 1 if true. To lower an existing pool to a size of 1, set it to false
+                          explicitly. Use that size only for data that may be lost.
                         type: boolean
                       size:
                         description: |-
@@ -370,9 +365,8 @@ spec:
                         type: string
                       targetSizeRatio:
                         description: |-
-                          TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
-                          relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
-                          forecast.
+                          TargetSizeRatio is the pool's expected share of the cluster's data, relative to the ratios of other pools. The PG
+                          autoscaler plans with it, unless it is unset or 0.
                         minimum: 0
                         type: number
                     required:
@@ -391,22 +385,21 @@ spec:
                             description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for example
-                              60s.
+                            description: Interval is the time between two checks,
+                              such as 60s.
                             type: string
                           timeout:
-                            description: |-
-                              Timeout after which the check counts as failed, as a duration such as
-                              10m; 0 for never, where the check allows it.
+                            description: Timeout is how long the check may fail, such
+                              as 10m, or 0 for no limit. Only the check of mons has
+                              one.
                             type: string
                         type: object
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
               defaultRealm:
-                description: |-
-                  DefaultRealm makes the realm of this store the one that Ceph's tools use
-                  when none is named. Only for stores without a zone.
+                description: DefaultRealm makes this store's realm the default of
+                  Ceph's tools. It is only for stores without a zone.
                 type: boolean
               gateway:
                 description: Gateway describes the RGW daemons.
@@ -421,9 +414,8 @@ spec:
                       properties:
                         subPath:
                           description: |-
-                            SubPath is the directory under the daemon's fixed base directory at which
-                            the files appear: /var/rgw/<subPath> in a gateway, /etc/sssd/rook-additional/<subPath>
-                            in an SSSD sidecar. Two mounts cannot have the same one.
+                            SubPath is the directory in which the files appear: /var/rgw/<subPath> in a gateway, and
+                            /etc/sssd/rook-additional/<subPath> in an SSSD sidecar. It must be unique.
                           minLength: 1
                           pattern: ^[^:]+$
                           type: string
@@ -783,7 +775,8 @@ spec:
                             is issued for that name.
                           type: string
                         ip:
-                          description: IP address. Hostname takes precedence if set.
+                          description: IP is the gateway's address. Hostname takes
+                            precedence if set.
                           type: string
                       type: object
                       x-kubernetes-map-type: atomic
@@ -850,7 +843,7 @@ spec:
                         type: object
                     type: object
                   placement:
-                    description: Placement of the gateways.
+                    description: Placement selects the nodes for the gateways.
                     nullable: true
                     properties:
                       nodeAffinity:
@@ -1374,12 +1367,12 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   port:
                     description: |-
-                      Port is the HTTP port of the Service. 0 together with a securePort:
-                      no HTTP; 0 alone: 80.
+                      Port is the HTTP port of the Service. If it is unset or 0, it defaults to 80, unless securePort is set: then HTTP
+                      is off.
                     format: int32
                     type: integer
                   priorityClassName:
-                    description: PriorityClassName of the gateways.
+                    description: PriorityClassName is the priority class of the gateways.
                     type: string
                   readAffinity:
                     description: ReadAffinity specifies from which replica the gateways
@@ -1398,7 +1391,7 @@ spec:
                     - type
                     type: object
                   resources:
-                    description: Resources of a gateway.
+                    description: Resources are the requests and limits of each gateway.
                     nullable: true
                     properties:
                       claims:
@@ -1445,8 +1438,8 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      RgwConfig are settings of these gateways in the mons' configuration
-                      database, by option name. A setting that is removed here is removed there.
+                      RgwConfig sets options of these gateways in the mons' configuration database. An option that is removed here is
+                      removed there.
                     nullable: true
                     type: object
                   rgwConfigFromSecret:
@@ -1464,39 +1457,38 @@ spec:
                       - key
                       type: object
                       x-kubernetes-map-type: atomic
-                    description: RgwConfigFromSecret are such settings with values
+                    description: RgwConfigFromSecret is like rgwConfig, with values
                       from Secrets.
                     nullable: true
                     type: object
                   securePort:
-                    description: |-
-                      SecurePort is the HTTPS port of the Service; it needs a certificate. 0: no
-                      HTTPS.
+                    description: SecurePort is the HTTPS port of the Service, and
+                      needs a certificate. If it is unset or 0, HTTPS is off.
                     format: int32
                     maximum: 65535
                     minimum: 0
                     nullable: true
                     type: integer
                   service:
-                    description: Service adds to the Service in front of the gateways.
+                    description: Service adds annotations and labels to the gateways'
+                      Service.
                     nullable: true
                     properties:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: Annotations of the Service.
+                        description: Annotations are added to the Service.
                         type: object
                       labels:
                         additionalProperties:
                           type: string
-                        description: Labels of the Service.
+                        description: Labels are added to the Service.
                         type: object
                     type: object
                   sslCertificateRef:
                     description: |-
-                      SSLCertificateRef is the Secret with the certificate: of type
-                      kubernetes.io/tls, or one with the key `cert` that holds key and
-                      certificates in PEM.
+                      SSLCertificateRef is the Secret with the certificate. Either it has the type kubernetes.io/tls, or its key `cert`
+                      holds the private key and the certificates in PEM.
                     nullable: true
                     type: string
                 type: object
@@ -1512,8 +1504,8 @@ spec:
                         type: boolean
                       probe:
                         description: |-
-                          Probe replaces the timings of the built-in probe; a handler given here
-                          is ignored, except for an NVMe-oF gateway.
+                          Probe replaces the timings of the built-in probe. Its handler (exec, httpGet, ...) is ignored, except for an
+                          NVMe-oF gateway.
                         properties:
                           exec:
                             properties:
@@ -1609,8 +1601,8 @@ spec:
                         type: boolean
                       probe:
                         description: |-
-                          Probe replaces the timings of the built-in probe; a handler given here
-                          is ignored, except for an NVMe-oF gateway.
+                          Probe replaces the timings of the built-in probe. Its handler (exec, httpGet, ...) is ignored, except for an
+                          NVMe-oF gateway.
                         properties:
                           exec:
                             properties:
@@ -1698,7 +1690,8 @@ spec:
                     type: object
                 type: object
               hosting:
-                description: Hosting are the names under which clients reach the store.
+                description: Hosting configures the DNS names under which clients
+                  reach the store.
                 nullable: true
                 properties:
                   advertiseEndpoint:
@@ -1713,7 +1706,7 @@ spec:
                         minLength: 1
                         type: string
                       port:
-                        description: Port of the address.
+                        description: Port is the TCP port.
                         format: int32
                         maximum: 65535
                         minimum: 1
@@ -1728,16 +1721,15 @@ spec:
                     type: object
                   dnsNames:
                     description: |-
-                      DNSNames are host names that gateways take as their own. The advertised
-                      name and the Service are always among them once the list is not empty.
+                      DNSNames are the host names that the gateways answer to. Unless the list is empty, the advertised name and the
+                      Service's are added to it.
                     items:
                       type: string
                     type: array
                 type: object
               metadataPool:
-                description: |-
-                  MetadataPool describes the pools of the store's indexes and accounts. Such
-                  a pool must be replicated.
+                description: MetadataPool describes the pools of the store's indexes
+                  and accounts. They must be replicated.
                 nullable: true
                 properties:
                   application:
@@ -1771,9 +1763,8 @@ spec:
                     type: string
                   enableCrushUpdates:
                     description: |-
-                      EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
-                      pool take effect. Default: false, since it moves data; the change is then reported and
-                      nothing is moved.
+                      EnableCrushUpdates applies a change of failureDomain, crushRoot or deviceClass to an existing pool, which moves
+                      data. By default, such a change is only reported.
                     nullable: true
                     type: boolean
                   enableRBDStats:
@@ -1788,9 +1779,8 @@ spec:
                       such a pool keep their metadata in a replicated pool.
                     properties:
                       algorithm:
-                        description: |-
-                          Algorithm is the plugin that computes the chunks: isa or jerasure.
-                          Default: that of the Ceph release.
+                        description: 'Algorithm is the plugin that computes the chunks:
+                          isa or jerasure. The default depends on the Ceph release.'
                         enum:
                         - isa
                         - jerasure
@@ -1847,9 +1837,8 @@ spec:
                       rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                   failureDomain:
                     description: |-
-                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
-                      osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
-                      moves data; for an erasure coded pool too.
+                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default), osd, rack, zone, or
+                      another type of the CRUSH map. A change creates a new CRUSH rule and moves data, also in an erasure coded pool.
                     type: string
                   mirroring:
                     description: Mirroring copies the RBD images of the pool to another
@@ -1875,8 +1864,8 @@ spec:
                         properties:
                           secretNames:
                             description: |-
-                              SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
-                              `token` and `pool`). Ceph accepts one peer per pool.
+                              SecretNames are Secrets in this namespace, each with one peer's bootstrap token (keys `token` and `pool`). Ceph
+                              accepts one peer per pool.
                             items:
                               type: string
                             type: array
@@ -1890,19 +1879,18 @@ spec:
                             are taken.
                           properties:
                             interval:
-                              description: |-
-                                Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
-                                1h.
+                              description: 'Interval is the time between snapshots:
+                                a number with m (minutes), h (hours) or d (days),
+                                such as 1h.'
                               type: string
                             path:
-                              description: |-
-                                Path is the directory of a filesystem that the schedule covers; unused
-                                for pools of images.
+                              description: Path is the directory of a filesystem that
+                                the schedule covers. Block pools ignore it.
                               type: string
                             startTime:
                               description: |-
-                                StartTime is when the first one is taken, in the form 2006-01-02T15:04:05,
-                                or a time of day such as 14:00:00-05:00 for images. Default: midnight UTC.
+                                StartTime is when the first snapshot is taken, in the form 2006-01-02T15:04:05. For images, it may be a time of
+                                day such as 14:00:00-05:00. Default: midnight UTC.
                               type: string
                           type: object
                         type: array
@@ -1911,10 +1899,9 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
-                      compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
-                      and named in a condition. A parameter that is removed here reverts to Ceph's default where
-                      there is one.
+                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example compression_mode, pg_num or
+                      bulk. An unknown name or a value of the wrong type is reported in a condition. A parameter that is removed here
+                      reverts to Ceph's default, if there is one.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
@@ -1931,13 +1918,13 @@ spec:
                         format: int64
                         type: integer
                       maxObjects:
-                        description: 'MaxObjects is the maximum number of RADOS objects.
-                          0: no limit.'
+                        description: MaxObjects is the maximum number of RADOS objects.
+                          0 means no limit.
                         format: int64
                         type: integer
                       maxSize:
-                        description: 'MaxSize is the maximum amount of data, as a
-                          quantity such as 10Gi. 0: no limit.'
+                        description: MaxSize is the maximum amount of data, as a quantity
+                          such as 10Gi. 0 means no limit.
                         pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                         type: string
                     type: object
@@ -1970,8 +1957,8 @@ spec:
                         type: integer
                       requireSafeReplicaSize:
                         description: |-
-                          RequireSafeReplicaSize refuses a size of 1 if true. It must be false, and not just unset, to
-                          lower an existing pool to a size of 1. Use that size only for data that may be lost.
+                          RequireSafeReplicaSize refuses a size of 1 if true. To lower an existing pool to a size of 1, set it to false
+                          explicitly. Use that size only for data that may be lost.
                         type: boolean
                       size:
                         description: |-
@@ -1986,9 +1973,8 @@ spec:
                         type: string
                       targetSizeRatio:
                         description: |-
-                          TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
-                          relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
-                          forecast.
+                          TargetSizeRatio is the pool's expected share of the cluster's data, relative to the ratios of other pools. The PG
+                          autoscaler plans with it, unless it is unset or 0.
                         minimum: 0
                         type: number
                     required:
@@ -2007,13 +1993,13 @@ spec:
                             description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for example
-                              60s.
+                            description: Interval is the time between two checks,
+                              such as 60s.
                             type: string
                           timeout:
-                            description: |-
-                              Timeout after which the check counts as failed, as a duration such as
-                              10m; 0 for never, where the check allows it.
+                            description: Timeout is how long the check may fail, such
+                              as 10m, or 0 for no limit. Only the check of mons has
+                              one.
                             type: string
                         type: object
                     type: object
@@ -2021,17 +2007,16 @@ spec:
                 type: object
               preservePoolsOnDelete:
                 description: |-
-                  PreservePoolsOnDelete keeps the pools when the object is deleted. Default: false; the data
-                  is deleted with the object.
+                  PreservePoolsOnDelete keeps the pools when the object is deleted. By default, the data is deleted with the
+                  object.
                 type: boolean
               protocols:
                 description: Protocols specifies which interfaces the gateways offer.
                 properties:
                   enableAPIs:
                     description: |-
-                      EnableAPIs are the interfaces to offer (RGW's rgw_enable_apis). Default: all of them. It
-                      overrides s3.enabled. Without s3 neither bucket claims nor the dashboard work; without admin
-                      no user can be managed.
+                      EnableAPIs are the interfaces to offer (RGW's rgw_enable_apis). Default: all of them. It overrides s3.enabled.
+                      Bucket claims and the dashboard need s3, and managing users needs admin.
                     items:
                       description: ObjectStoreAPI is one interface of the gateways.
                       enum:
@@ -2071,8 +2056,8 @@ spec:
                         type: boolean
                       urlPrefix:
                         description: |-
-                          UrlPrefix is the first part of the path of Swift URLs. Default: swift. "/" replaces S3,
-                          which must then be off.
+                          UrlPrefix is the first part of the path of Swift URLs. Default: swift. With "/", Swift takes over the paths of
+                          S3, so S3 must be off.
                         nullable: true
                         type: string
                       versioningEnabled:
@@ -2127,11 +2112,10 @@ spec:
                         additionalProperties:
                           type: string
                         description: |-
-                          ConnectionDetails are the settings of the key management service, as upper case names.
-                          KMS_PROVIDER chooses it: vault, ibmkeyprotect, kmip or azure-kv; without it keys are stored
-                          in Kubernetes Secrets. Vault for example accepts VAULT_ADDR, VAULT_BACKEND_PATH and
-                          VAULT_AUTH_METHOD. Secret values do not belong here but in the Secrets that the settings
-                          name.
+                          ConnectionDetails are the settings of the key management service, with upper case names. KMS_PROVIDER selects
+                          vault, ibmkeyprotect, kmip or azure-kv; without it, keys are stored in Kubernetes Secrets. Vault, for example,
+                          accepts VAULT_ADDR, VAULT_BACKEND_PATH and VAULT_AUTH_METHOD. Put secret values into the Secrets that these
+                          settings name.
                         nullable: true
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
@@ -2143,19 +2127,18 @@ spec:
                     type: object
                   s3:
                     description: |-
-                      ServerSideEncryptionS3 specifies where the keys of SSE-S3 are stored. Of the services only
-                      Vault with the transit engine can do it.
+                      ServerSideEncryptionS3 specifies where the keys of SSE-S3 are stored. Only Vault with the transit engine is
+                      supported.
                     nullable: true
                     properties:
                       connectionDetails:
                         additionalProperties:
                           type: string
                         description: |-
-                          ConnectionDetails are the settings of the key management service, as upper case names.
-                          KMS_PROVIDER chooses it: vault, ibmkeyprotect, kmip or azure-kv; without it keys are stored
-                          in Kubernetes Secrets. Vault for example accepts VAULT_ADDR, VAULT_BACKEND_PATH and
-                          VAULT_AUTH_METHOD. Secret values do not belong here but in the Secrets that the settings
-                          name.
+                          ConnectionDetails are the settings of the key management service, with upper case names. KMS_PROVIDER selects
+                          vault, ibmkeyprotect, kmip or azure-kv; without it, keys are stored in Kubernetes Secrets. Vault, for example,
+                          accepts VAULT_ADDR, VAULT_BACKEND_PATH and VAULT_AUTH_METHOD. Put secret values into the Secrets that these
+                          settings name.
                         nullable: true
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
@@ -2226,15 +2209,15 @@ spec:
                       rule: self == oldSelf
                   poolPlacements:
                     description: |-
-                      PoolPlacements are the placement targets available to buckets. The default is one of them,
-                      or metadataPoolName and dataPoolName.
+                      PoolPlacements are the placement targets available to buckets. Unless one is marked as default, buckets default
+                      to metadataPoolName and dataPoolName.
                     items:
                       description: PoolPlacementSpec is a placement target for buckets.
                       properties:
                         dataNonECPoolName:
                           description: |-
-                            DataNonECPoolName is a replicated pool for what cannot be kept in an
-                            erasure coded one. Needed when dataPoolName is erasure coded.
+                            DataNonECPoolName is a replicated pool for data that an erasure coded pool cannot hold. It is needed if
+                            dataPoolName is erasure coded.
                           type: string
                         dataPoolName:
                           description: DataPoolName is the pool of the objects' data
@@ -2242,9 +2225,8 @@ spec:
                           minLength: 1
                           type: string
                         default:
-                          description: |-
-                            Default makes this the placement of buckets that choose none. Only one can
-                            have it.
+                          description: Default makes this the placement of buckets
+                            that choose none. Set it on at most one placement.
                           type: boolean
                         metadataPoolName:
                           description: MetadataPoolName is the pool of the bucket
@@ -2253,8 +2235,8 @@ spec:
                           type: string
                         name:
                           description: |-
-                            Name by which users choose the placement. The name default is not special: the
-                            placement marked as default is Ceph's default-placement.
+                            Name is the name by which users choose the placement. The name "default" has no special meaning: the field
+                            default selects Ceph's default-placement.
                           minLength: 1
                           pattern: ^[a-zA-Z0-9._/-]+$
                           type: string
@@ -2272,8 +2254,8 @@ spec:
                                 type: string
                               name:
                                 description: |-
-                                  Name of the class, as clients write it. S3 libraries know a fixed list of names, for example
-                                  STANDARD_IA or GLACIER.
+                                  Name is the class's name, as clients write it. S3 libraries know a fixed list of names, for example STANDARD_IA
+                                  or GLACIER.
                                 minLength: 1
                                 pattern: ^[a-zA-Z0-9._/-]+$
                                 type: string
@@ -2296,9 +2278,8 @@ spec:
                     type: boolean
                 type: object
               zone:
-                description: |-
-                  Zone is the zone that the store belongs to. It cannot be joined or left
-                  later.
+                description: Zone is the zone that the store belongs to. A store cannot
+                  join or leave a zone later.
                 nullable: true
                 properties:
                   name:
@@ -2333,8 +2314,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:
@@ -2401,8 +2382,8 @@ spec:
               info:
                 additionalProperties:
                   type: string
-                description: Info holds `endpoint` and `secureEndpoint`, each the
-                  first of its list.
+                description: Info holds the first HTTP URL as `endpoint`, and the
+                  first HTTPS URL as `secureEndpoint`.
                 nullable: true
                 type: object
               message:

@@ -71,8 +71,8 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
               count:
                 description: |-
-                  Count is the number of daemons, 1 to 100. They share the images among them; more than one
-                  matters when one cannot keep up, or for a quick failover.
+                  Count is the number of daemons, 1 to 100. They divide the images among them. Use more than one if one cannot keep
+                  up, or for a quick failover.
                 minimum: 1
                 type: integer
               labels:
@@ -92,8 +92,8 @@ spec:
                 properties:
                   secretNames:
                     description: |-
-                      SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
-                      `token` and `pool`). Ceph accepts one peer per pool.
+                      SecretNames are Secrets in this namespace, each with one peer's bootstrap token (keys `token` and `pool`). Ceph
+                      accepts one peer per pool.
                     items:
                       type: string
                     type: array
@@ -684,8 +684,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:

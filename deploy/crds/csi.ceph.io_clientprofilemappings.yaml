@@ -56,21 +56,17 @@ spec:
             properties:
               mappings:
                 description: |-
-                  The pairs. Every mapping object of the namespace is written into one file
-                  for the drivers; the order of the pairs is kept, and the first that leads to
-                  an existing volume wins. A change reaches the drivers within about two
-                  minutes.
+                  The pairs of profiles. The drivers get the pairs of all mappings in the namespace, in order, and use the first
+                  that leads to an existing volume. A change reaches them within about two minutes.
                 items:
                   description: MappingsSpec maps volumes created under one profile
                     to another profile.
                   properties:
                     blockPoolIdMapping:
                       description: |-
-                        Pairs of pool ids: the id in the cluster of the first profile and the id of
-                        the same pool in the cluster of the second, both as decimal strings, for
-                        example ["1", "4"]. The RBD driver needs a pair forevery pool, even where
-                        both ids are equal: without one the profile pair is never used for that
-                        pool.
+                        Pairs of pool IDs as decimal strings, for example ["1", "4"]: a pool's ID in the local profile's cluster, and its
+                        ID in the remote one's. The RBD driver needs a pair for every pool, even if both IDs are equal. Without one, it
+                        never uses this mapping for that pool.
                       items:
                         description: BlockPoolIDPair is two pool ids, local and remote.
                         items:

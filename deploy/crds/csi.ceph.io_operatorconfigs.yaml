@@ -33,8 +33,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          OperatorConfig holds the defaults of all Drivers. The operator reads one of
-          them, in its own namespace, by name.
+          OperatorConfig holds the defaults of all Drivers. The operator reads only one, which it finds by name in its own
+          namespace.
         properties:
           apiVersion:
             description: |-
@@ -58,15 +58,14 @@ spec:
             properties:
               driverSpecDefaults:
                 description: |-
-                  Defaults for every Driver: each field that a Driver leaves out is taken from here, and where
-                  both do not set it, from the operator's own defaults. Maps and lists are taken whole, never
-                  merged. A change updates every Driver that does not set the field itself.
+                  Defaults for every Driver. A field that a Driver leaves out is taken from here, or else from the operator's own
+                  defaults. Maps and lists are taken whole, never merged. A change updates every Driver that does not set the field
+                  itself.
                 properties:
                   attachRequired:
                     description: |-
-                      Whether volumes are attached to a node before they are mounted
-                      (VolumeAttachment objects). Default true. Kubernetes does not change this
-                      field of a CSIDriver, so a change replaces the CSIDriver object.
+                      Whether volumes are attached to a node before they are mounted (VolumeAttachment objects). Default true. This
+                      field of a CSIDriver is immutable, so a change replaces the CSIDriver object.
                     type: boolean
                   cephFsClientType:
                     description: 'Which client mounts CephFS volumes: "autodetect"
@@ -86,9 +85,8 @@ spec:
                       volumes.
                     properties:
                       affinity:
-                        description: |-
-                          Where the pods may run. The controller pods get an anti-affinity between
-                          nodes unless one is given here.
+                        description: Where the pods may run. The controller pods get
+                          an anti-affinity between nodes unless one is given here.
                         properties:
                           nodeAffinity:
                             properties:
@@ -589,9 +587,8 @@ spec:
                         type: object
                       hostNetwork:
                         description: |-
-                          Runs the pods on the host network, where the pod network cannot reach Ceph. The network
-                          policy of the pods is then dropped, since Kubernetes does not apply one to such pods.
-                          Default false.
+                          Runs the pods on the host network. Use it if the pod network cannot reach Ceph. The pods then have no network
+                          policy, since Kubernetes applies none to such pods. Default false.
                         type: boolean
                       imagePullPolicy:
                         description: When images are pulled. Default IfNotPresent.
@@ -600,7 +597,7 @@ spec:
                         additionalProperties:
                           type: string
                         description: Labels added to the pods. The label "app" is
-                          the operator's.
+                          reserved for the operator.
                         type: object
                       priorityClassName:
                         description: 'The priority class of the pods. Default: the
@@ -608,8 +605,8 @@ spec:
                         type: string
                       privileged:
                         description: |-
-                          Runs the containers that write log files privileged, which some hosts need (SELinux) for
-                          writing to a host path. Only used with log rotation.
+                          Runs the containers that write log files as privileged, which hosts with SELinux may need for a host path. It
+                          applies only with log rotation.
                         type: boolean
                       replicas:
                         description: The number of pods, one of which is the leader.
@@ -2489,14 +2486,13 @@ spec:
                     type: object
                   deployCsiAddons:
                     description: |-
-                      Runs the csi-addons sidecars, which serve replication, reclaiming of space,
-                      key rotation and fencing. Not for nfs. Needs the csi-addons CRDs. Default
-                      false.
+                      Runs the csi-addons sidecars, which serve replication, reclaiming of space, key rotation and fencing. They need
+                      the csi-addons CRDs, and do not apply to nfs. Default false.
                     type: boolean
                   enableFencing:
                     description: |-
-                      Lets the driver fence a lost node when Kubernetes marks it out of service. Needs a driver
-                      image that knows the option. Default false.
+                      Lets the driver fence a lost node when Kubernetes marks it out of service. The driver's image must support it.
+                      Default false.
                     type: boolean
                   enableMetadata:
                     description: |-
@@ -2545,22 +2541,20 @@ spec:
                     type: object
                   generateOMapInfo:
                     description: |-
-                      Runs the generator that keeps the drivers' journal (omap) in sync with PersistentVolumes,
-                      which a failover to a mirrored cluster needs. For rbd and cephfs. Default false.
+                      Runs the generator that keeps the drivers' journal (omap) in sync with PersistentVolumes, which a failover to a
+                      mirrored cluster needs. It applies to rbd and cephfs. Default false.
                     type: boolean
                   grpcTimeout:
-                    description: |-
-                      How long the sidecars wait for one call to the driver, in seconds. 0 or
-                      absent: 150.
+                    description: How many seconds the sidecars wait for one call to
+                      the driver, 150 if unset or 0.
                     minimum: 0
                     type: integer
                   imageSet:
                     description: |-
-                      A ConfigMap with the images of the containers: keys plugin, provisioner, attacher, resizer,
-                      snapshotter, registrar, addons, snapshot-metadata and ex-snapshotter. For a Driver it is in
-                      the Driver's namespace, for the defaults of an OperatorConfig in the operator's. A key that
-                      is missing is taken from the defaults, then from the operator's built-in list. A change of
-                      the ConfigMap rolls the driver out.
+                      A ConfigMap with the containers' images, under the keys plugin, provisioner, attacher, resizer, snapshotter,
+                      registrar, addons, snapshot-metadata and ex-snapshotter. It is in the Driver's namespace, or for an
+                      OperatorConfig in the operator's. A missing key is taken from the defaults, then from the operator's built-in
+                      list. Editing the ConfigMap rolls the driver out.
                     properties:
                       name:
                         default: ""
@@ -2581,9 +2575,8 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Options for all CephFS mounts through the kernel, name to value; an empty
-                      value is an option without one. Changes restart the node plugin; mounted
-                      volumes keep their options.
+                      Options for all CephFS kernel mounts. Use an empty value for a flag such as "noatime". A change restarts the node
+                      plugin, and mounted volumes keep their options.
                     type: object
                   leaderElection:
                     description: Timing of leader election between the controller
@@ -2613,8 +2606,8 @@ spec:
                     properties:
                       metricsPort:
                         description: |-
-                          The TCP port of the metrics, on the node's network for the node plugin, so
-                          it must be free on every node. From 1024 to 65535.
+                          The TCP port of the metrics, from 1024 to 65535. The node plugin uses the host network, so the port must be free
+                          on every node.
                         maximum: 65535
                         minimum: 1024
                         type: integer
@@ -2632,9 +2625,9 @@ spec:
                           the container's output only.
                         properties:
                           logHostPath:
-                            description: |-
-                              The directory on the node that holds the files, each driver in a directory
-                              of its own below it. Default /var/lib/cephcsi.
+                            description: The directory on the node that holds the
+                              files, with a subdirectory for each driver. Default
+                              /var/lib/cephcsi.
                             type: string
                           maxFiles:
                             description: How many rotated files are kept. Default
@@ -2673,9 +2666,8 @@ spec:
                     description: The pods that run on every node.
                     properties:
                       affinity:
-                        description: |-
-                          Where the pods may run. The controller pods get an anti-affinity between
-                          nodes unless one is given here.
+                        description: Where the pods may run. The controller pods get
+                          an anti-affinity between nodes unless one is given here.
                         properties:
                           nodeAffinity:
                             properties:
@@ -3143,7 +3135,7 @@ spec:
                         additionalProperties:
                           type: string
                         description: Labels added to the pods. The label "app" is
-                          the operator's.
+                          reserved for the operator.
                         type: object
                       priorityClassName:
                         description: 'The priority class of the pods. Default: the

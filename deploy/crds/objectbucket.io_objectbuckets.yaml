@@ -70,10 +70,11 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
               authentication:
                 description: |-
-                  Always empty: keys are in the Secret of the claim and nowhere else. The
-                  field exists since older manifests carry it.
+                  This field is always empty, because the keys are only in the claim's Secret. It exists because older manifests
+                  have it.
                 items:
-                  description: AuthenticationItem holds nothing.
+                  description: 'AuthenticationItem has no fields. It exists only for
+                    the schema: see Authentication.'
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
                 nullable: true

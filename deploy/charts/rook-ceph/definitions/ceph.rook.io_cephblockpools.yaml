@@ -109,9 +109,8 @@ spec:
                 type: string
               enableCrushUpdates:
                 description: |-
-                  EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
-                  pool take effect. Default: false, since it moves data; the change is then reported and
-                  nothing is moved.
+                  EnableCrushUpdates applies a change of failureDomain, crushRoot or deviceClass to an existing pool, which moves
+                  data. By default, such a change is only reported.
                 nullable: true
                 type: boolean
               enableRBDStats:
@@ -126,9 +125,8 @@ spec:
                   such a pool keep their metadata in a replicated pool.
                 properties:
                   algorithm:
-                    description: |-
-                      Algorithm is the plugin that computes the chunks: isa or jerasure.
-                      Default: that of the Ceph release.
+                    description: 'Algorithm is the plugin that computes the chunks:
+                      isa or jerasure. The default depends on the Ceph release.'
                     enum:
                     - isa
                     - jerasure
@@ -185,9 +183,8 @@ spec:
                   rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
               failureDomain:
                 description: |-
-                  FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
-                  osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
-                  moves data; for an erasure coded pool too.
+                  FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default), osd, rack, zone, or
+                  another type of the CRUSH map. A change creates a new CRUSH rule and moves data, also in an erasure coded pool.
                 type: string
               mirroring:
                 description: Mirroring copies the RBD images of the pool to another
@@ -213,8 +210,8 @@ spec:
                     properties:
                       secretNames:
                         description: |-
-                          SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
-                          `token` and `pool`). Ceph accepts one peer per pool.
+                          SecretNames are Secrets in this namespace, each with one peer's bootstrap token (keys `token` and `pool`). Ceph
+                          accepts one peer per pool.
                         items:
                           type: string
                         type: array
@@ -228,19 +225,18 @@ spec:
                         taken.
                       properties:
                         interval:
-                          description: |-
-                            Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
-                            1h.
+                          description: 'Interval is the time between snapshots: a
+                            number with m (minutes), h (hours) or d (days), such as
+                            1h.'
                           type: string
                         path:
-                          description: |-
-                            Path is the directory of a filesystem that the schedule covers; unused
-                            for pools of images.
+                          description: Path is the directory of a filesystem that
+                            the schedule covers. Block pools ignore it.
                           type: string
                         startTime:
                           description: |-
-                            StartTime is when the first one is taken, in the form 2006-01-02T15:04:05,
-                            or a time of day such as 14:00:00-05:00 for images. Default: midnight UTC.
+                            StartTime is when the first snapshot is taken, in the form 2006-01-02T15:04:05. For images, it may be a time of
+                            day such as 14:00:00-05:00. Default: midnight UTC.
                           type: string
                       type: object
                     type: array
@@ -259,16 +255,16 @@ spec:
                 additionalProperties:
                   type: string
                 description: |-
-                  Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
-                  compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
-                  and named in a condition. A parameter that is removed here reverts to Ceph's default where
-                  there is one.
+                  Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example compression_mode, pg_num or
+                  bulk. An unknown name or a value of the wrong type is reported in a condition. A parameter that is removed here
+                  reverts to Ceph's default, if there is one.
                 nullable: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               peerClientProfile:
-                description: 'PeerClientProfile is the clusterID of the mirrored counterpart
-                  at the peer. Default: what the peer reports.'
+                description: |-
+                  PeerClientProfile is the clusterID that the peer cluster uses for its copy of this pool. Default: the one that
+                  the peer reports.
                 maxLength: 253
                 pattern: ^[a-zA-Z0-9._-]+$
                 type: string
@@ -285,13 +281,13 @@ spec:
                     format: int64
                     type: integer
                   maxObjects:
-                    description: 'MaxObjects is the maximum number of RADOS objects.
-                      0: no limit.'
+                    description: MaxObjects is the maximum number of RADOS objects.
+                      0 means no limit.
                     format: int64
                     type: integer
                   maxSize:
-                    description: 'MaxSize is the maximum amount of data, as a quantity
-                      such as 10Gi. 0: no limit.'
+                    description: MaxSize is the maximum amount of data, as a quantity
+                      such as 10Gi. 0 means no limit.
                     pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                     type: string
                 type: object
@@ -324,8 +320,8 @@ spec:
                     type: integer
                   requireSafeReplicaSize:
                     description: |-
-                      RequireSafeReplicaSize refuses a size of 1 if true. It must be false, and not just unset, to
-                      lower an existing pool to a size of 1. Use that size only for data that may be lost.
+                      RequireSafeReplicaSize refuses a size of 1 if true. To lower an existing pool to a size of 1, set it to false
+                      explicitly. Use that size only for data that may be lost.
                     type: boolean
                   size:
                     description: |-
@@ -340,9 +336,8 @@ spec:
                     type: string
                   targetSizeRatio:
                     description: |-
-                      TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
-                      relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
-                      forecast.
+                      TargetSizeRatio is the pool's expected share of the cluster's data, relative to the ratios of other pools. The PG
+                      autoscaler plans with it, unless it is unset or 0.
                     minimum: 0
                     type: number
                 required:
@@ -361,12 +356,12 @@ spec:
                         description: Disabled turns off the check.
                         type: boolean
                       interval:
-                        description: Interval between two checks, for example 60s.
+                        description: Interval is the time between two checks, such
+                          as 60s.
                         type: string
                       timeout:
-                        description: |-
-                          Timeout after which the check counts as failed, as a duration such as
-                          10m; 0 for never, where the check allows it.
+                        description: Timeout is how long the check may fail, such
+                          as 10m, or 0 for no limit. Only the check of mons has one.
                         type: string
                     type: object
                 type: object
@@ -393,8 +388,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:
@@ -486,7 +481,8 @@ spec:
                             or "tx-only".
                           type: string
                         mirror_uuid:
-                          description: MirrorUUID identifies the other cluster's mirroring.
+                          description: MirrorUUID is the mirror UUID that Ceph reports
+                            for the other cluster.
                           type: string
                         site_name:
                           description: SiteName is the other cluster's site name.
@@ -497,8 +493,8 @@ spec:
                       type: object
                     type: array
                   remote:
-                    description: Remote is the counterpart in the peer cluster. It
-                      keeps its value while the peer is unreachable.
+                    description: Remote says where the peer cluster keeps its copies.
+                      It keeps its value while the peer is unreachable.
                     properties:
                       clusterID:
                         description: ClusterID is the peer's CSI client profile for
@@ -544,8 +540,8 @@ spec:
                     type: string
                   lastSyncedSnapshot:
                     description: |-
-                      LastSyncedSnapshot is the recovery point, in RFC 3339: the time of the newest mirror snapshot
-                      that was copied completely, for the image where that is oldest. It leaves out UnsyncedImages.
+                      LastSyncedSnapshot is the recovery point, in RFC 3339. Each image has a newest mirror snapshot that was copied
+                      completely, and this is the oldest of their times. UnsyncedImages do not count.
                     type: string
                   oldestImage:
                     description: OldestImage is the image that determines LastSyncedSnapshot.
@@ -613,9 +609,8 @@ spec:
                         description: ImageHealth is the health of the mirrored images.
                         type: string
                       image_states:
-                        description: |-
-                          ImageStates counts mirrored images by state, under the name of Ceph
-                          releases that mirror groups too.
+                        description: ImageStates counts mirrored images by state.
+                          Ceph releases that also mirror groups use this key.
                         nullable: true
                         properties:
                           error:
@@ -649,9 +644,8 @@ spec:
                             type: integer
                         type: object
                       states:
-                        description: |-
-                          States counts mirrored images by state, under the name that Ceph uses
-                          up to Tentacle.
+                        description: States counts mirrored images by state. Ceph
+                          uses this key up to Tentacle.
                         nullable: true
                         properties:
                           error:
@@ -728,16 +722,15 @@ spec:
                     description: SnapshotSchedules are all schedules in Ceph, including
                       manually added ones.
                     items:
-                      description: |-
-                        SnapshotSchedulesSpec is the schedules of one level: a pool, a RADOS namespace of it, or one
-                        image.
+                      description: SnapshotSchedulesSpec holds the schedules of a
+                        pool, of one of its RADOS namespaces, or of one image.
                       properties:
                         image:
                           description: Image is the image; "-" or empty when the schedule
                             is for all images.
                           type: string
                         items:
-                          description: Items are the schedules of this level.
+                          description: Items are the schedules.
                           items:
                             description: SnapshotSchedule is one mirror snapshot schedule
                               as Ceph reports it.

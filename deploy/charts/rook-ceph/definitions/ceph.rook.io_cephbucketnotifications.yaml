@@ -104,8 +104,8 @@ spec:
                   the bucket.'
                 properties:
                   keyFilters:
-                    description: KeyFilters match the object's key. Each kind can
-                      be there once.
+                    description: KeyFilters match the object's key. Each of prefix,
+                      suffix and regex may appear once.
                     items:
                       description: NotificationKeyFilterRule is a rule for the key
                         of an object.
@@ -136,12 +136,12 @@ spec:
                         that it must have.
                       properties:
                         name:
-                          description: Name of the tag or the metadata.
+                          description: Name is the name of the tag or the metadata.
                           maxLength: 8192
                           minLength: 1
                           type: string
                         value:
-                          description: Value that it must have.
+                          description: Value is the value that it must have.
                           maxLength: 8192
                           type: string
                       required:
@@ -157,12 +157,12 @@ spec:
                         that it must have.
                       properties:
                         name:
-                          description: Name of the tag or the metadata.
+                          description: Name is the name of the tag or the metadata.
                           maxLength: 8192
                           minLength: 1
                           type: string
                         value:
-                          description: Value that it must have.
+                          description: Value is the value that it must have.
                           maxLength: 8192
                           type: string
                       required:

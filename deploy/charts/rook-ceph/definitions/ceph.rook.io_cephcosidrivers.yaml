@@ -61,15 +61,15 @@ spec:
             properties:
               deploymentStrategy:
                 description: |-
-                  DeploymentStrategy is Never, Auto (as soon as there is an object store,
-                  the default) or Always.
+                  DeploymentStrategy says when the driver runs: Never, Always, or Auto (the default), which runs it once there is
+                  an object store.
                 enum:
                 - Never
                 - Auto
                 - Always
                 type: string
               image:
-                description: 'Image of the driver. Default: quay.io/ceph/cosi:v0.1.4.'
+                description: 'Image is the driver''s image. Default: quay.io/ceph/cosi:v0.1.4.'
                 type: string
               objectProvisionerImage:
                 description: |-

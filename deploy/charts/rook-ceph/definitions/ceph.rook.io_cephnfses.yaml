@@ -37,8 +37,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephNFS runs NFS-Ganesha servers over CephFS and object stores. Exports are declared in the spec or
-          created with "ceph nfs export"; every server of a CephNFS offers all of them. NFS version 4 only.
+          CephNFS runs NFS-Ganesha servers over CephFS and object stores. Exports are declared in the spec or created with
+          "ceph nfs export"; every server of a CephNFS offers all of them. Only NFS version 4 is served.
         properties:
           apiVersion:
             description: |-
@@ -82,7 +82,8 @@ spec:
                           use an export.
                         properties:
                           access:
-                            description: Access overrides that of the export.
+                            description: Access overrides the export's access for
+                              these clients.
                             enum:
                             - RW
                             - RO
@@ -96,7 +97,8 @@ spec:
                             minItems: 1
                             type: array
                           squash:
-                            description: Squash overrides that of the export.
+                            description: Squash overrides the export's squash for
+                              these clients.
                             enum:
                             - none
                             - root
@@ -167,7 +169,7 @@ spec:
                     type: string
                   pool:
                     description: |-
-                      Pool used to be the pool.
+                      Pool used to name the pool of the exports.
 
                       Deprecated: the pool is ".nfs". Another value is reported and has no
                       effect.
@@ -859,9 +861,8 @@ spec:
                               properties:
                                 subPath:
                                   description: |-
-                                    SubPath is the directory under the daemon's fixed base directory at which
-                                    the files appear: /var/rgw/<subPath> in a gateway, /etc/sssd/rook-additional/<subPath>
-                                    in an SSSD sidecar. Two mounts cannot have the same one.
+                                    SubPath is the directory in which the files appear: /var/rgw/<subPath> in a gateway, and
+                                    /etc/sssd/rook-additional/<subPath> in an SSSD sidecar. It must be unique.
                                   minLength: 1
                                   pattern: ^[^:]+$
                                   type: string
@@ -1186,9 +1187,9 @@ spec:
                               type: object
                             type: array
                           debugLevel:
-                            description: |-
-                              DebugLevel of SSSD, from 0 (fatal failures) to 10; when unset or 0, SSSD's own setting
-                              applies.
+                            description: DebugLevel is SSSD's debug level, from 0
+                              (fatal failures) to 10. If it is unset or 0, SSSD's
+                              own setting applies.
                             maximum: 10
                             minimum: 0
                             type: integer
@@ -1580,23 +1581,20 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   hostNetwork:
-                    description: |-
-                      HostNetwork runs the servers on the host network, and so at most one on a node. When unset,
-                      the setting of the CephCluster applies.
+                    description: 'HostNetwork runs the servers on the host network,
+                      at most one per node. Default: the CephCluster''s setting.'
                     nullable: true
                     type: boolean
                   image:
                     description: |-
-                      Image is the container image of NFS-Ganesha; the Ceph image of the
-                      CephCluster when unset. It needs the RADOS and CephFS libraries of a
-                      release that the cluster talks to.
+                      Image is the container image of NFS-Ganesha. It needs RADOS and CephFS libraries that are compatible with the
+                      cluster. Default: the CephCluster's image.
                     maxLength: 1572864
                     minLength: 1
                     type: string
                   imagePullPolicy:
-                    description: |-
-                      ImagePullPolicy of that image; that of the CephCluster when unset or
-                      empty.
+                    description: 'ImagePullPolicy is the pull policy of that image.
+                      Default: the CephCluster''s.'
                     enum:
                     - IfNotPresent
                     - Always
@@ -1619,8 +1617,8 @@ spec:
                         type: boolean
                       probe:
                         description: |-
-                          Probe replaces the timings of the built-in probe; a handler given here
-                          is ignored, except for an NVMe-oF gateway.
+                          Probe replaces the timings of the built-in probe. Its handler (exec, httpGet, ...) is ignored, except for an
+                          NVMe-oF gateway.
                         properties:
                           exec:
                             properties:
@@ -2307,8 +2305,8 @@ spec:
                         type: string
                       keyGeneration:
                         description: |-
-                          KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-                          key from before generations were counted).
+                          KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+                          counted.
                         format: int32
                         type: integer
                       keyType:

@@ -81,8 +81,8 @@ spec:
                   rule: self == oldSelf
               capabilities:
                 description: |-
-                  Capabilities let the user manage the store through the Admin Ops API. Default: none. One
-                  that is removed here is revoked.
+                  Capabilities let the user manage the store through the Admin Ops API. Default: none. A capability that is removed
+                  here is revoked.
                 nullable: true
                 properties:
                   accounts:
@@ -209,8 +209,8 @@ spec:
                     - read, write
                     type: string
                   userInfoWithoutKeys:
-                    description: UserInfoWithoutKeys is the capability for users without
-                      seeing their keys.
+                    description: UserInfoWithoutKeys is the capability for users,
+                      without access to their keys.
                     enum:
                     - '*'
                     - read
@@ -312,8 +312,8 @@ spec:
                 maxItems: 128
                 type: array
               opMask:
-                description: 'OpMask are the operations that the user may do on data.
-                  Default: all three.'
+                description: 'OpMask lists the operations that the user may do on
+                  data. Default: read, write and delete.'
                 items:
                   description: 'ObjectUserOpMask is an operation on data: read, write
                     or delete.'
@@ -332,13 +332,13 @@ spec:
                 properties:
                   maxBuckets:
                     description: |-
-                      MaxBuckets is the maximum number of buckets. 0: no limit; negative: none may be created.
-                      Default: that of the store, 1000.
+                      MaxBuckets is the maximum number of buckets. 0 means no limit, and a negative value forbids creating buckets.
+                      Default: the store's limit, 1000.
                     nullable: true
                     type: integer
                   maxObjects:
-                    description: 'MaxObjects is the maximum number of objects in all
-                      buckets. Negative: no limit.'
+                    description: MaxObjects is the maximum number of objects in all
+                      buckets. A negative value means no limit.
                     format: int64
                     nullable: true
                     type: integer

@@ -36,9 +36,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephObjectZone is a zone of a zone group: one copy of its buckets and
-          objects, in the pools of one Ceph cluster. CephObjectStores with its name
-          run the gateways.
+          CephObjectZone is a zone of a zone group: one copy of its buckets and objects, in the pools of one Ceph cluster.
+          The CephObjectStores that name it in spec.zone run its gateways.
         properties:
           apiVersion:
             description: |-
@@ -62,8 +61,8 @@ spec:
             properties:
               customEndpoints:
                 description: |-
-                  CustomEndpoints are the URLs by which other zones reach this one, instead of the Service.
-                  Needed when the clusters do not share a pod network.
+                  CustomEndpoints are the URLs by which other zones reach this one, instead of the Service. They are needed if the
+                  clusters do not share a pod network.
                 items:
                   type: string
                 nullable: true
@@ -103,9 +102,8 @@ spec:
                     type: string
                   enableCrushUpdates:
                     description: |-
-                      EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
-                      pool take effect. Default: false, since it moves data; the change is then reported and
-                      nothing is moved.
+                      EnableCrushUpdates applies a change of failureDomain, crushRoot or deviceClass to an existing pool, which moves
+                      data. By default, such a change is only reported.
                     nullable: true
                     type: boolean
                   enableRBDStats:
@@ -120,9 +118,8 @@ spec:
                       such a pool keep their metadata in a replicated pool.
                     properties:
                       algorithm:
-                        description: |-
-                          Algorithm is the plugin that computes the chunks: isa or jerasure.
-                          Default: that of the Ceph release.
+                        description: 'Algorithm is the plugin that computes the chunks:
+                          isa or jerasure. The default depends on the Ceph release.'
                         enum:
                         - isa
                         - jerasure
@@ -179,9 +176,8 @@ spec:
                       rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                   failureDomain:
                     description: |-
-                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
-                      osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
-                      moves data; for an erasure coded pool too.
+                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default), osd, rack, zone, or
+                      another type of the CRUSH map. A change creates a new CRUSH rule and moves data, also in an erasure coded pool.
                     type: string
                   mirroring:
                     description: Mirroring copies the RBD images of the pool to another
@@ -207,8 +203,8 @@ spec:
                         properties:
                           secretNames:
                             description: |-
-                              SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
-                              `token` and `pool`). Ceph accepts one peer per pool.
+                              SecretNames are Secrets in this namespace, each with one peer's bootstrap token (keys `token` and `pool`). Ceph
+                              accepts one peer per pool.
                             items:
                               type: string
                             type: array
@@ -222,19 +218,18 @@ spec:
                             are taken.
                           properties:
                             interval:
-                              description: |-
-                                Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
-                                1h.
+                              description: 'Interval is the time between snapshots:
+                                a number with m (minutes), h (hours) or d (days),
+                                such as 1h.'
                               type: string
                             path:
-                              description: |-
-                                Path is the directory of a filesystem that the schedule covers; unused
-                                for pools of images.
+                              description: Path is the directory of a filesystem that
+                                the schedule covers. Block pools ignore it.
                               type: string
                             startTime:
                               description: |-
-                                StartTime is when the first one is taken, in the form 2006-01-02T15:04:05,
-                                or a time of day such as 14:00:00-05:00 for images. Default: midnight UTC.
+                                StartTime is when the first snapshot is taken, in the form 2006-01-02T15:04:05. For images, it may be a time of
+                                day such as 14:00:00-05:00. Default: midnight UTC.
                               type: string
                           type: object
                         type: array
@@ -243,10 +238,9 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
-                      compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
-                      and named in a condition. A parameter that is removed here reverts to Ceph's default where
-                      there is one.
+                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example compression_mode, pg_num or
+                      bulk. An unknown name or a value of the wrong type is reported in a condition. A parameter that is removed here
+                      reverts to Ceph's default, if there is one.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
@@ -263,13 +257,13 @@ spec:
                         format: int64
                         type: integer
                       maxObjects:
-                        description: 'MaxObjects is the maximum number of RADOS objects.
-                          0: no limit.'
+                        description: MaxObjects is the maximum number of RADOS objects.
+                          0 means no limit.
                         format: int64
                         type: integer
                       maxSize:
-                        description: 'MaxSize is the maximum amount of data, as a
-                          quantity such as 10Gi. 0: no limit.'
+                        description: MaxSize is the maximum amount of data, as a quantity
+                          such as 10Gi. 0 means no limit.
                         pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                         type: string
                     type: object
@@ -302,8 +296,8 @@ spec:
                         type: integer
                       requireSafeReplicaSize:
                         description: |-
-                          RequireSafeReplicaSize refuses a size of 1 if true. It must be false, and not just unset, to
-                          lower an existing pool to a size of 1. Use that size only for data that may be lost.
+                          RequireSafeReplicaSize refuses a size of 1 if true. To lower an existing pool to a size of 1, set it to false
+                          explicitly. Use that size only for data that may be lost.
                         type: boolean
                       size:
                         description: |-
@@ -318,9 +312,8 @@ spec:
                         type: string
                       targetSizeRatio:
                         description: |-
-                          TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
-                          relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
-                          forecast.
+                          TargetSizeRatio is the pool's expected share of the cluster's data, relative to the ratios of other pools. The PG
+                          autoscaler plans with it, unless it is unset or 0.
                         minimum: 0
                         type: number
                     required:
@@ -339,22 +332,21 @@ spec:
                             description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for example
-                              60s.
+                            description: Interval is the time between two checks,
+                              such as 60s.
                             type: string
                           timeout:
-                            description: |-
-                              Timeout after which the check counts as failed, as a duration such as
-                              10m; 0 for never, where the check allows it.
+                            description: Timeout is how long the check may fail, such
+                              as 10m, or 0 for no limit. Only the check of mons has
+                              one.
                             type: string
                         type: object
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
               metadataPool:
-                description: |-
-                  MetadataPool describes the pools of indexes and accounts. Such a pool must
-                  be replicated.
+                description: MetadataPool describes the pools of indexes and accounts.
+                  They must be replicated.
                 nullable: true
                 properties:
                   application:
@@ -388,9 +380,8 @@ spec:
                     type: string
                   enableCrushUpdates:
                     description: |-
-                      EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
-                      pool take effect. Default: false, since it moves data; the change is then reported and
-                      nothing is moved.
+                      EnableCrushUpdates applies a change of failureDomain, crushRoot or deviceClass to an existing pool, which moves
+                      data. By default, such a change is only reported.
                     nullable: true
                     type: boolean
                   enableRBDStats:
@@ -405,9 +396,8 @@ spec:
                       such a pool keep their metadata in a replicated pool.
                     properties:
                       algorithm:
-                        description: |-
-                          Algorithm is the plugin that computes the chunks: isa or jerasure.
-                          Default: that of the Ceph release.
+                        description: 'Algorithm is the plugin that computes the chunks:
+                          isa or jerasure. The default depends on the Ceph release.'
                         enum:
                         - isa
                         - jerasure
@@ -464,9 +454,8 @@ spec:
                       rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                   failureDomain:
                     description: |-
-                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
-                      osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
-                      moves data; for an erasure coded pool too.
+                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default), osd, rack, zone, or
+                      another type of the CRUSH map. A change creates a new CRUSH rule and moves data, also in an erasure coded pool.
                     type: string
                   mirroring:
                     description: Mirroring copies the RBD images of the pool to another
@@ -492,8 +481,8 @@ spec:
                         properties:
                           secretNames:
                             description: |-
-                              SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
-                              `token` and `pool`). Ceph accepts one peer per pool.
+                              SecretNames are Secrets in this namespace, each with one peer's bootstrap token (keys `token` and `pool`). Ceph
+                              accepts one peer per pool.
                             items:
                               type: string
                             type: array
@@ -507,19 +496,18 @@ spec:
                             are taken.
                           properties:
                             interval:
-                              description: |-
-                                Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
-                                1h.
+                              description: 'Interval is the time between snapshots:
+                                a number with m (minutes), h (hours) or d (days),
+                                such as 1h.'
                               type: string
                             path:
-                              description: |-
-                                Path is the directory of a filesystem that the schedule covers; unused
-                                for pools of images.
+                              description: Path is the directory of a filesystem that
+                                the schedule covers. Block pools ignore it.
                               type: string
                             startTime:
                               description: |-
-                                StartTime is when the first one is taken, in the form 2006-01-02T15:04:05,
-                                or a time of day such as 14:00:00-05:00 for images. Default: midnight UTC.
+                                StartTime is when the first snapshot is taken, in the form 2006-01-02T15:04:05. For images, it may be a time of
+                                day such as 14:00:00-05:00. Default: midnight UTC.
                               type: string
                           type: object
                         type: array
@@ -528,10 +516,9 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
-                      compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
-                      and named in a condition. A parameter that is removed here reverts to Ceph's default where
-                      there is one.
+                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example compression_mode, pg_num or
+                      bulk. An unknown name or a value of the wrong type is reported in a condition. A parameter that is removed here
+                      reverts to Ceph's default, if there is one.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
@@ -548,13 +535,13 @@ spec:
                         format: int64
                         type: integer
                       maxObjects:
-                        description: 'MaxObjects is the maximum number of RADOS objects.
-                          0: no limit.'
+                        description: MaxObjects is the maximum number of RADOS objects.
+                          0 means no limit.
                         format: int64
                         type: integer
                       maxSize:
-                        description: 'MaxSize is the maximum amount of data, as a
-                          quantity such as 10Gi. 0: no limit.'
+                        description: MaxSize is the maximum amount of data, as a quantity
+                          such as 10Gi. 0 means no limit.
                         pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                         type: string
                     type: object
@@ -587,8 +574,8 @@ spec:
                         type: integer
                       requireSafeReplicaSize:
                         description: |-
-                          RequireSafeReplicaSize refuses a size of 1 if true. It must be false, and not just unset, to
-                          lower an existing pool to a size of 1. Use that size only for data that may be lost.
+                          RequireSafeReplicaSize refuses a size of 1 if true. To lower an existing pool to a size of 1, set it to false
+                          explicitly. Use that size only for data that may be lost.
                         type: boolean
                       size:
                         description: |-
@@ -603,9 +590,8 @@ spec:
                         type: string
                       targetSizeRatio:
                         description: |-
-                          TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
-                          relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
-                          forecast.
+                          TargetSizeRatio is the pool's expected share of the cluster's data, relative to the ratios of other pools. The PG
+                          autoscaler plans with it, unless it is unset or 0.
                         minimum: 0
                         type: number
                     required:
@@ -624,13 +610,13 @@ spec:
                             description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for example
-                              60s.
+                            description: Interval is the time between two checks,
+                              such as 60s.
                             type: string
                           timeout:
-                            description: |-
-                              Timeout after which the check counts as failed, as a duration such as
-                              10m; 0 for never, where the check allows it.
+                            description: Timeout is how long the check may fail, such
+                              as 10m, or 0 for no limit. Only the check of mons has
+                              one.
                             type: string
                         type: object
                     type: object
@@ -663,15 +649,15 @@ spec:
                       rule: self == oldSelf
                   poolPlacements:
                     description: |-
-                      PoolPlacements are the placement targets available to buckets. The default is one of them,
-                      or metadataPoolName and dataPoolName.
+                      PoolPlacements are the placement targets available to buckets. Unless one is marked as default, buckets default
+                      to metadataPoolName and dataPoolName.
                     items:
                       description: PoolPlacementSpec is a placement target for buckets.
                       properties:
                         dataNonECPoolName:
                           description: |-
-                            DataNonECPoolName is a replicated pool for what cannot be kept in an
-                            erasure coded one. Needed when dataPoolName is erasure coded.
+                            DataNonECPoolName is a replicated pool for data that an erasure coded pool cannot hold. It is needed if
+                            dataPoolName is erasure coded.
                           type: string
                         dataPoolName:
                           description: DataPoolName is the pool of the objects' data
@@ -679,9 +665,8 @@ spec:
                           minLength: 1
                           type: string
                         default:
-                          description: |-
-                            Default makes this the placement of buckets that choose none. Only one can
-                            have it.
+                          description: Default makes this the placement of buckets
+                            that choose none. Set it on at most one placement.
                           type: boolean
                         metadataPoolName:
                           description: MetadataPoolName is the pool of the bucket
@@ -690,8 +675,8 @@ spec:
                           type: string
                         name:
                           description: |-
-                            Name by which users choose the placement. The name default is not special: the
-                            placement marked as default is Ceph's default-placement.
+                            Name is the name by which users choose the placement. The name "default" has no special meaning: the field
+                            default selects Ceph's default-placement.
                           minLength: 1
                           pattern: ^[a-zA-Z0-9._/-]+$
                           type: string
@@ -709,8 +694,8 @@ spec:
                                 type: string
                               name:
                                 description: |-
-                                  Name of the class, as clients write it. S3 libraries know a fixed list of names, for example
-                                  STANDARD_IA or GLACIER.
+                                  Name is the class's name, as clients write it. S3 libraries know a fixed list of names, for example STANDARD_IA
+                                  or GLACIER.
                                 minLength: 1
                                 pattern: ^[a-zA-Z0-9._/-]+$
                                 type: string

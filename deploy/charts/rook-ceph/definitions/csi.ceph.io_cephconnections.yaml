@@ -67,15 +67,14 @@ spec:
                 additionalProperties:
                   type: string
                 description: |-
-                  CephFS kernel mount options for every ClientProfile of this connection that sets none.
-                  An empty value is an option without one, such as "noatime".
+                  CephFS kernel mount options for every ClientProfile of this connection that sets none. Use an empty value for a
+                  flag such as "noatime".
                 type: object
               monitors:
                 description: |-
-                  Addresses of the monitors, "host:port" or a msgr2 address, in the order in which drivers
-                  should try them. At least one; list all of them, since a driver only knows those listed
-                  here. A change is written to the configuration of every client profile that uses this
-                  connection; volumes that are mounted already follow the cluster's own monitor map.
+                  The addresses of the monitors, as "host:port" or msgr2 addresses, in the order in which drivers try them. List
+                  all monitors, because a driver knows no others. A change reaches every client profile that uses this connection.
+                  Mounted volumes follow the cluster's own monitor map.
                 items:
                   type: string
                 minItems: 1
@@ -94,9 +93,8 @@ spec:
                 properties:
                   crushLocationLabels:
                     description: |-
-                      Names of node labels whose values are places in the CRUSH map, for example
-                      "topology.kubernetes.io/zone". The part after the slash is taken as the
-                      CRUSH type.
+                      The node labels whose values name CRUSH buckets, for example "topology.kubernetes.io/zone". The part after the
+                      slash is the CRUSH type.
                     items:
                       type: string
                     minItems: 1

@@ -62,9 +62,8 @@ spec:
             properties:
               localClientProfile:
                 description: |-
-                  The ClientProfile in this namespace whose volumes are replicated. One
-                  ClientProfileReplication per profile is in effect, the oldest; others for the same profile
-                  are rejected until it is deleted.
+                  The ClientProfile in this namespace whose volumes are replicated. Only the oldest ClientProfileReplication of a
+                  profile is in effect. Others are rejected until it is deleted.
                 type: string
               rbd:
                 description: |-
@@ -73,10 +72,9 @@ spec:
                 properties:
                   poolMapping:
                     description: |-
-                      The id, in the destination cluster, of each mirrored pool. Mirrored pools
-                      carry the same name in both clusters but may differ in id. A pool that is
-                      not listed is taken to have the same id on both sides, so list every
-                      mirrored pool; a pool may be listed once.
+                      The ID of each mirrored pool in the destination cluster. Mirrored pools have the same name in both clusters, but
+                      their IDs may differ. A pool that is not listed is assumed to have the same ID, so list every mirrored pool,
+                      once.
                     items:
                       description: PoolMappingSpec specifies the destination of one
                         pool.
@@ -98,10 +96,9 @@ spec:
                 type: object
               remoteClientProfile:
                 description: |-
-                  The name of the client profile in the destination cluster. It becomes part of the handle of
-                  the destination volume, which leaves 64 bytes for it. It may equal localClientProfile: two
-                  sites often use the same name. A change applies to requests created after the drivers have
-                  seen it; handles that an orchestrator fetched before are not corrected.
+                  The name of the client profile in the destination cluster. It becomes part of the destination's volume handles,
+                  which have room for 64 bytes. It may equal localClientProfile. A change applies to requests created after the
+                  drivers have seen it. Handles that an orchestrator fetched earlier are not corrected.
                 type: string
             required:
             - localClientProfile

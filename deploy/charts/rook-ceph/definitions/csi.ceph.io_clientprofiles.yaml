@@ -129,9 +129,8 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Options for mounts through the kernel, name to value; an empty value is an
-                      option without one, such as "noatime". Added to those of the StorageClass.
-                      Takes effect at the next mount.
+                      Kernel mount options, added to those of the StorageClass. Use an empty value for a flag such as "noatime". A
+                      change takes effect at the next mount.
                     type: object
                   radosNamespace:
                     description: |-
@@ -144,9 +143,8 @@ spec:
                       rule: self == oldSelf
                   subVolumeGroup:
                     description: |-
-                      The subvolume group that holds the volumes of this profile. Driver default: "csi". A change
-                      applies to new volumes only, since the drivers look for existing ones where the profile
-                      points to: change it only while there are no volumes.
+                      The subvolume group that holds the volumes of this profile. Driver default: "csi". Change it only while there are
+                      no volumes: existing ones are not moved, and the drivers would look for them in the new group.
                     type: string
                 type: object
               nfs:
@@ -194,9 +192,8 @@ spec:
                     type: object
                   radosNamespace:
                     description: |-
-                      The RADOS namespace, in each pool, that holds the images behind the NVMe
-                      namespaces. Empty or absent is the default namespace. It cannot be changed:
-                      the driver would no longer find its images.
+                      The RADOS namespace, in each pool, that holds the images behind the NVMe namespaces. If it is empty, the default
+                      namespace is used. It cannot be changed: the driver would no longer find its images.
                     type: string
                     x-kubernetes-validations:
                     - message: 'nvmeof.radosNamespace is immutable: the driver would
@@ -244,9 +241,8 @@ spec:
                     type: object
                   radosNamespace:
                     description: |-
-                      The RADOS namespace, in each pool, that holds the images of this profile.
-                      Empty or absent is the default namespace. It cannot be changed: the driver
-                      would no longer find its images.
+                      The RADOS namespace, in each pool, that holds the images of this profile. If it is empty, the default namespace
+                      is used. It cannot be changed: the driver would no longer find its images.
                     type: string
                     x-kubernetes-validations:
                     - message: 'rbd.radosNamespace is immutable: the driver would
