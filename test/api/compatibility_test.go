@@ -17,7 +17,7 @@ var updatePinned = flag.Bool("update", false, "pin the current CRDs, if they are
 // kubernetesFields matches fields that newer Kubernetes releases add to embedded core types.
 var kubernetesFields = regexp.MustCompile(`\.volumeSource\.|\.volumes\[\]\.(volume|mount)\.`)
 
-// The pinned CRDs accept the manifests and stored objects of Rook and ceph-csi-operator. Later CRDs must do so too.
+// The pinned CRDs (see pinnedFile) accept the manifests and stored objects of Rook and ceph-csi-operator. Later CRDs must do so too.
 func TestCRDsStayCompatible(t *testing.T) {
 	current := servedSchemas(t, loadCRDs(t))
 	breaking, added := compareSchemas("", readPinned(t), current)
@@ -35,6 +35,7 @@ func TestCRDsStayCompatible(t *testing.T) {
 		return
 	}
 
+	// A new field is compatible, but it is a difference from Rook that the docs must list.
 	differences, err := os.ReadFile("../../docs/reference/differences.md")
 	if err != nil {
 		t.Fatal(err)
@@ -118,7 +119,7 @@ func isSubset(part, whole any) bool {
 	return true
 }
 
-// documented reports whether a page names a path, or one that it is part of.
+// documented reports whether a page names a field's path, or the path of a field that encloses it.
 func documented(page, path string) bool {
 	for {
 		if strings.Contains(page, "`"+path+"`") || strings.Contains(page, "`"+path+"[]`") {
@@ -138,23 +139,37 @@ func TestBreakingSchemaChangesAreFound(t *testing.T) {
 		// reversible is true if the opposite change is compatible.
 		reversible bool
 	}{
-		{"a field is removed", `{properties: {a: {}}}`, `{}`, true},
-		{"a field of a list's items is removed", `{items: {properties: {a: {}}}}`, `{items: {}}`, true},
-		{"a map's values are retyped", `{additionalProperties: {type: string}}`, `{additionalProperties: {type: integer}}`, false},
-		{"a default is added", `{}`, `{default: 1}`, false},
-		{"a list becomes a set", `{x-kubernetes-list-type: atomic}`, `{x-kubernetes-list-type: set}`, false},
-		{"a field becomes required", `{required: [a]}`, `{required: [a, b]}`, true},
-		{"a minimum is added", `{}`, `{minimum: 0}`, true},
-		{"a minimum is raised", `{minimum: 1}`, `{minimum: 2}`, true},
-		{"a maximum is added", `{}`, `{maxLength: 9}`, true},
-		{"a maximum is lowered", `{maxItems: 2}`, `{maxItems: 1}`, true},
-		{"an enum is added", `{}`, `{enum: [a]}`, true},
-		{"an enum loses a value", `{enum: [a, b]}`, `{enum: [a]}`, true},
-		{"a pattern is added", `{}`, `{pattern: a}`, true},
-		{"a pattern is changed", `{pattern: a}`, `{pattern: b}`, false},
-		{"a CEL rule is added", `{}`, `{x-kubernetes-validations: [{rule: self == oldSelf}]}`, true},
-		{"null is no longer allowed", `{nullable: true}`, `{}`, true},
-		{"unknown fields are no longer kept", `{x-kubernetes-preserve-unknown-fields: true}`, `{}`, true},
+		{name: "a field is removed", before: `{properties: {a: {}}}`, after: `{}`, reversible: true},
+		{
+			name:       "a field of a list's items is removed",
+			before:     `{items: {properties: {a: {}}}}`,
+			after:      `{items: {}}`,
+			reversible: true,
+		},
+		{
+			name:   "a map's values are retyped",
+			before: `{additionalProperties: {type: string}}`,
+			after:  `{additionalProperties: {type: integer}}`,
+		},
+		{name: "a default is added", before: `{}`, after: `{default: 1}`},
+		{name: "a list becomes a set", before: `{x-kubernetes-list-type: atomic}`, after: `{x-kubernetes-list-type: set}`},
+		{name: "a field becomes required", before: `{required: [a]}`, after: `{required: [a, b]}`, reversible: true},
+		{name: "a minimum is added", before: `{}`, after: `{minimum: 0}`, reversible: true},
+		{name: "a minimum is raised", before: `{minimum: 1}`, after: `{minimum: 2}`, reversible: true},
+		{name: "a maximum is added", before: `{}`, after: `{maxLength: 9}`, reversible: true},
+		{name: "a maximum is lowered", before: `{maxItems: 2}`, after: `{maxItems: 1}`, reversible: true},
+		{name: "an enum is added", before: `{}`, after: `{enum: [a]}`, reversible: true},
+		{name: "an enum loses a value", before: `{enum: [a, b]}`, after: `{enum: [a]}`, reversible: true},
+		{name: "a pattern is added", before: `{}`, after: `{pattern: a}`, reversible: true},
+		{name: "a pattern is changed", before: `{pattern: a}`, after: `{pattern: b}`},
+		{name: "a CEL rule is added", before: `{}`, after: `{x-kubernetes-validations: [{rule: self == oldSelf}]}`, reversible: true},
+		{name: "null is no longer allowed", before: `{nullable: true}`, after: `{}`, reversible: true},
+		{
+			name:       "unknown fields are no longer kept",
+			before:     `{x-kubernetes-preserve-unknown-fields: true}`,
+			after:      `{}`,
+			reversible: true,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			before := newSchemaNode(decodeSchema(t, c.before))

@@ -32,8 +32,8 @@ const (
 	// kindCount is 19 kinds of ceph.rook.io, 6 of csi.ceph.io and 2 of objectbucket.io.
 	kindCount = 27
 
-	// annotationLimit is the size of all annotations of an object; `kubectl
-	// apply` without --server-side keeps the whole object in one.
+	// annotationLimit is the most bytes that an object's annotations may have in total. `kubectl apply` without
+	// --server-side stores the whole object in an annotation.
 	annotationLimit = 256 << 10
 )
 
@@ -69,6 +69,7 @@ func TestCRDsAreValid(t *testing.T) {
 		t.Run(plural, func(t *testing.T) {
 			apiextensionsv1.SetObjectDefaults_CustomResourceDefinition(external)
 			external.Status.StoredVersions = []string{external.Spec.Versions[0].Name}
+
 			var crd apiextensions.CustomResourceDefinition
 			if err := apiextensionsv1.Convert_v1_CustomResourceDefinition_To_apiextensions_CustomResourceDefinition(external, &crd, nil); err != nil {
 				t.Fatal(err)
@@ -94,7 +95,8 @@ func TestCRDSizes(t *testing.T) {
 	}
 }
 
-// TestCELRuleCount fails for a rule that Rook and ceph-csi-operator lack. Add it to internal/validate/refusal instead.
+// TestCELRuleCount fails when a CEL rule is added. A rule that Rook and ceph-csi-operator lack would reject manifests that they
+// accept, so such a check belongs in internal/validate/refusal.
 func TestCELRuleCount(t *testing.T) {
 	var lines []string
 	total := 0
@@ -111,12 +113,13 @@ func TestCELRuleCount(t *testing.T) {
 	}
 	sort.Strings(lines)
 	t.Logf("%d CEL rules\n%s", total, strings.Join(lines, "\n"))
+
 	if total != 51 {
 		t.Errorf("%d CEL rules, want the 51 of Rook and ceph-csi-operator", total)
 	}
 }
 
-// TestPrinterColumns: every kind shows its age, and its phase when it has one.
+// TestPrinterColumns checks that every kind shows its age, and its phase when it has one.
 func TestPrinterColumns(t *testing.T) {
 	for plural, crd := range loadCRDs(t) {
 		for _, v := range crd.Spec.Versions {
@@ -164,12 +167,14 @@ func newChecker(t testing.TB, crd *apiextensionsv1.CustomResourceDefinition) *ch
 	}
 }
 
-// check returns the validation errors for obj, given the stored object old.
+// check returns the validation errors for obj, given the stored object old. old is nil for a new object.
 func (c *checker) check(obj, old map[string]any) field.ErrorList {
 	errs := apiservervalidation.ValidateCustomResource(nil, obj, c.schema)
 	if len(errs) > 0 || c.rules == nil {
 		return errs
 	}
+
+	// A nil map in an interface is not nil, so it would count as a stored object.
 	var before any
 	if old != nil {
 		before = old

@@ -18,13 +18,16 @@ func TestInstallGuideReplacesTheImage(t *testing.T) {
 		}
 		return string(b)
 	}
-	m := regexp.MustCompile(`name: (\S+), newName: \$REGISTRY/`).FindStringSubmatch(read("../../docs/getting-started/install-offline.md"))
-	if m == nil {
-		t.Fatal("the install guide has no such command")
+
+	command := regexp.MustCompile(`name: (\S+), newName: \$REGISTRY/`).FindStringSubmatch(read("../../docs/getting-started/install-offline.md"))
+	if command == nil {
+		t.Fatal("the offline install guide has no command that replaces the image, want one")
 	}
+
+	image := command[1]
 	for _, file := range []string{"operator.yaml", "toolbox.yaml"} {
-		if !strings.Contains(read("../../deploy/"+file), "image: "+m[1]+":latest\n") {
-			t.Errorf("%s has no image %s", file, m[1])
+		if !strings.Contains(read("../../deploy/"+file), "image: "+image+":latest\n") {
+			t.Errorf("%s has no image %s", file, image)
 		}
 	}
 }

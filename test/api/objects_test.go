@@ -36,19 +36,21 @@ type example struct {
 	obj  *unstructured.Unstructured
 }
 
-// examples reads every document of every file, in the order of the files.
+// examples reads every document of every file in deploy/examples, in the order of the files.
 func examples(t testing.TB) []example {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(exampleDir, "*.yaml"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no examples found (%v)", err)
 	}
+
 	var out []example
 	for _, file := range files {
 		raw, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		reader := utilyaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(raw)))
 		for {
 			doc, err := reader.Read()
@@ -58,6 +60,7 @@ func examples(t testing.TB) []example {
 			if err != nil {
 				t.Fatalf("%s: %v", file, err)
 			}
+
 			obj := decode(t, doc)
 			if len(obj) == 0 {
 				continue // comments only

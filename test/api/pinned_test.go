@@ -53,7 +53,7 @@ func newSchemaNode(schema map[string]any) schemaNode {
 	return schemaNode{Keywords: schema, Children: children}
 }
 
-// servedSchemas returns one node, whose children are the served versions of the CRDs, such as "CephCluster/v1".
+// servedSchemas returns a root node, whose children are the served versions of the CRDs, such as "CephCluster/v1".
 func servedSchemas(t *testing.T, crds map[string]*apiextensionsv1.CustomResourceDefinition) schemaNode {
 	t.Helper()
 	all := schemaNode{Children: map[string]schemaNode{}}
@@ -119,9 +119,11 @@ func readPinned(t *testing.T) schemaNode {
 			t.Fatalf("%s has the line %q, want a path, a tab and a JSON object", pinnedFile, line)
 		}
 		if len(columns) > 2 {
+			// The third column names an earlier field with the same subfields.
 			node.Children = nodes[columns[2]].Children
 		}
 
+		// The last element of the path is the key under which the parent has this field.
 		path := columns[0]
 		cut := max(0, strings.LastIndexAny(path, ".[{"))
 		parent, found := nodes[path[:cut]]

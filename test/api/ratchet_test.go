@@ -14,26 +14,31 @@ import (
 	"k8s.io/apiserver/pkg/cel/common"
 )
 
-// update is an object from before our rules, and changes to it.
+// update is a test case for ratcheting: an object that was stored before one of our validation rules existed, and two edits
+// of it. old, elsewhere and worse are specs in YAML.
 type update struct {
 	title  string
 	plural string
 	// old breaks one of our rules.
 	old string
-	// elsewhere is old with a change of another field: accepted.
+	// elsewhere is old with a change of another field, which must be accepted.
 	elsewhere string
 	// worse is old with a different invalid value, which must be rejected.
 	worse string
 }
 
-// updates break the size limits of tenants' kinds, which are all that Rook's CRDs lack.
+// updates returns the cases. They break the size limits of the kinds that tenants create, because those limits are the only
+// rules that Rook's CRDs lack.
 func updates() []update {
 	long := strings.Repeat("x", 9000)
 	return []update{
-		{"a long string", "cephobjectstoreusers",
-			`{store: s, displayName: ` + long + `}`,
-			`{store: s, displayName: ` + long + `, quotas: {maxBuckets: 1}}`,
-			`{store: s, displayName: y` + long + `}`},
+		{
+			title:     "a long string",
+			plural:    "cephobjectstoreusers",
+			old:       `{store: s, displayName: ` + long + `}`,
+			elsewhere: `{store: s, displayName: ` + long + `, quotas: {maxBuckets: 1}}`,
+			worse:     `{store: s, displayName: y` + long + `}`,
+		},
 	}
 }
 
@@ -74,7 +79,7 @@ func TestValidationRatcheting(t *testing.T) {
 	}
 }
 
-// loosen uses every rule, limit and pattern out of a CRD, so that it represents the CRD of an
+// loosen returns a copy of a CRD without its CEL rules, patterns and size limits. The copy stands for the CRD of an
 // older release.
 func loosen(crd *apiextensionsv1.CustomResourceDefinition) *apiextensionsv1.CustomResourceDefinition {
 	out := crd.DeepCopy()

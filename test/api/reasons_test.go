@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// readAll returns the files below a directory of the repository whose names have a suffix, by their paths in the repository.
+// readAll returns the content of the files below dir whose names end in suffix, keyed by their paths in the repository.
+// It leaves out tests and test helpers.
 func readAll(t *testing.T, dir, suffix string) map[string]string {
 	files := map[string]string{}
 	err := filepath.WalkDir("../../"+dir, func(path string, _ fs.DirEntry, err error) error {
@@ -27,17 +28,17 @@ func readAll(t *testing.T, dir, suffix string) map[string]string {
 	return files
 }
 
-// listedReasons returns the CamelCase words in backticks in the tables of a page. It reads the first column, and a
-// column "Reason", of each table that is about reasons, conditions, blockers or symptoms.
+// listedReasons returns the CamelCase words in backticks in the tables of a page. It reads only the columns whose
+// heading says reason, condition, blocker or symptom.
 func listedReasons(page string) (reasons []string) {
-	about := regexp.MustCompile(`(?i)\b(reason|condition|blocker|symptom)\b`)
+	reasonHeading := regexp.MustCompile(`(?i)\b(reason|condition|blocker|symptom)\b`)
 	word := regexp.MustCompile("`([A-Z]+[a-z][A-Za-z0-9]*)`")
 	for _, table := range regexp.MustCompile(`(?m)(^\|.*\n)+`).FindAllString(page, -1) {
 		rows := strings.Split(strings.TrimSpace(table), "\n")
 		for column, heading := range strings.Split(rows[0], "|") {
 			for _, row := range rows[1:] {
 				cells := strings.Split(row, "|")
-				if !about.MatchString(heading) || column >= len(cells) {
+				if !reasonHeading.MatchString(heading) || column >= len(cells) {
 					continue
 				}
 				for _, match := range word.FindAllStringSubmatch(cells[column], -1) {
@@ -49,6 +50,7 @@ func listedReasons(page string) (reasons []string) {
 	return reasons
 }
 
+// Each reason that a page of the docs lists must occur as a string literal in the product code.
 func TestListedReasonsExist(t *testing.T) {
 	known := map[string]bool{"True": true, "False": true, "Unknown": true}
 	for _, dir := range []string{"api", "internal"} {
@@ -68,17 +70,30 @@ func TestListedReasonsExist(t *testing.T) {
 	}
 }
 
-// The guides list the reasons that users meet most often. These pages say, or let readers assume, that they list all.
+// Most guides list only the common reasons. The pages in this test present their lists as complete, so they must have each
+// reason of their package.
 func TestCompleteListsOfReasons(t *testing.T) {
 	pages := readAll(t, "docs", ".md")
-	for _, c := range []struct{ page, dir, reason string }{
-		{"docs/reference/disruption-budget.md", "internal/budget", `Reason\w* += "(\w+)"|Reason: +"(\w+)"`},
-		{"docs/operations/lost-node.md", "internal/controller/fencing", `explanation\{\s*(?:Reason: +)?"(\w+)"|reason\w+ += "([A-Z]\w+)"`},
+	for _, c := range []struct {
+		page, dir string
+		// reasonPattern captures the reasons in the source files below dir.
+		reasonPattern string
+	}{
+		{
+			page:          "docs/reference/disruption-budget.md",
+			dir:           "internal/budget",
+			reasonPattern: `Reason\w* += "(\w+)"|Reason: +"(\w+)"`,
+		},
+		{
+			page:          "docs/operations/lost-node.md",
+			dir:           "internal/controller/fencing",
+			reasonPattern: `explanation\{\s*(?:Reason: +)?"(\w+)"|reason\w+ += "([A-Z]\w+)"`,
+		},
 	} {
 		listed := listedReasons(pages[c.page])
 		found := 0
 		for path, source := range readAll(t, c.dir, ".go") {
-			for _, match := range regexp.MustCompile(c.reason).FindAllStringSubmatch(source, -1) {
+			for _, match := range regexp.MustCompile(c.reasonPattern).FindAllStringSubmatch(source, -1) {
 				found++
 				if reason := strings.Join(match[1:], ""); !slices.Contains(listed, reason) {
 					t.Errorf("%s lacks the reason %s of %s", c.page, reason, path)
