@@ -24,11 +24,14 @@ import (
 )
 
 const (
-	deploy   = "../../deploy"
+	deploy = "../../deploy"
+
+	// The directories of the three charts.
 	operator = deploy + "/charts/rook-ceph"
 	cluster  = deploy + "/charts/rook-ceph-cluster"
 	drivers  = deploy + "/charts/ceph-csi-drivers"
 
+	// Flags for Helm. The first two make it assume that the cluster serves an API.
 	snapshots = "--api-versions=snapshot.storage.k8s.io/v1"
 	openShift = "--api-versions=security.openshift.io/v1"
 	noCRDs    = "--set=crds.enabled=false,crds.csi=false"
@@ -59,6 +62,8 @@ var trackInputs = sync.OnceValue(func() (err error) {
 	return err
 })
 
+// helm runs hack/helm and returns its standard output. The error includes its standard error. The operator chart has no default
+// image, so it gets that of testdata/image.yaml, which the caller's values override.
 func helm(t *testing.T, stdin string, args ...string) (string, error) {
 	t.Helper()
 	must(t, trackInputs())
@@ -78,11 +83,13 @@ func helm(t *testing.T, stdin string, args ...string) (string, error) {
 	return string(out), err
 }
 
+// template runs `helm template` for the release "test" in the namespace rook-ceph. values is YAML.
 func template(t *testing.T, chart, values string, flags ...string) (string, error) {
 	t.Helper()
 	return helm(t, values, append([]string{"template", "test", chart, "--namespace=rook-ceph", "--kube-version=1.32.0", "--values=-"}, flags...)...)
 }
 
+// render is like template, but returns the parsed objects, and fails the test if Helm fails.
 func render(t *testing.T, chart, values string, flags ...string) []*unstructured.Unstructured {
 	t.Helper()
 	out, err := template(t, chart, values, flags...)
@@ -100,6 +107,7 @@ func objects(t *testing.T, manifest string) (list []*unstructured.Unstructured) 
 			return list
 		}
 		must(t, err)
+
 		doc, err = yaml.YAMLToJSONStrict(doc)
 		must(t, err)
 		if string(doc) != "null" {
@@ -110,6 +118,7 @@ func objects(t *testing.T, manifest string) (list []*unstructured.Unstructured) 
 	}
 }
 
+// id returns "Kind/name".
 func id(u *unstructured.Unstructured) string { return u.GetKind() + "/" + u.GetName() }
 
 // field evaluates a JSONPath as kubectl does. A missing field gives "".
@@ -122,19 +131,27 @@ func field(t *testing.T, u *unstructured.Unstructured, path string) string {
 	return out.String()
 }
 
-// expect checks lines of the form "Kind/name JSONPath value" and "Kind/name absent".
+// expect checks the objects against one expectation per line. A line has one of these forms:
+//
+//	Kind/name JSONPath value   the field has this value; several results are separated by spaces, and \n is a line break
+//	Kind/name JSONPath         the object exists, and the field is missing or empty
+//	Kind/name absent           the object does not exist
 func expect(t *testing.T, list []*unstructured.Unstructured, lines string) {
 	t.Helper()
 	byID := map[string]*unstructured.Unstructured{}
 	for _, u := range list {
 		byID[id(u)] = u
 	}
+
 	for line := range strings.Lines(strings.TrimSpace(lines)) {
 		name, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		path, want, _ := strings.Cut(rest, " ")
-		if u := byID[name]; (u == nil) != (path == "absent") {
-			t.Errorf("%s exists: %v", name, u != nil)
-		} else if u != nil {
+
+		u := byID[name]
+		exists, wantExists := u != nil, path != "absent"
+		if exists != wantExists {
+			t.Errorf("%s exists: %t, want %t", name, exists, wantExists)
+		} else if exists {
 			if got := strings.ReplaceAll(field(t, u, path), "\n", `\n`); got != want {
 				t.Errorf("%s %s = %s, want %s", name, path, got, want)
 			}
@@ -142,6 +159,7 @@ func expect(t *testing.T, list []*unstructured.Unstructured, lines string) {
 	}
 }
 
+// wantError checks that err contains each of the words.
 func wantError(t *testing.T, err error, words ...string) {
 	t.Helper()
 	for _, word := range words {

@@ -22,7 +22,7 @@ func manifests(t *testing.T, files ...string) (list []*unstructured.Unstructured
 	return list
 }
 
-// roleFiles are the files of deploy/ with accounts and roles in them.
+// roleFiles returns the names of the manifests directly in deploy/, which have the ServiceAccounts and roles.
 func roleFiles(t *testing.T) []string {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join("..", "..", "deploy", "*.yaml"))
@@ -51,8 +51,11 @@ func TestRules(t *testing.T) {
 		"rook-ceph-global":               {APIGroups: []string{"apps"}, Resources: []string{"deployments"}, Verbs: []string{"list"}},
 		"rook-ceph-object-bucket":        {APIGroups: []string{""}, Resources: []string{"configmaps", "secrets"}, Verbs: []string{"get", "create", "patch", "delete"}},
 	}
+
+	// This ClusterRole may be bound only by RoleBindings, so its rules are judged like those of a Role.
 	const perNamespace = "rook-ceph-cluster-mgmt"
-	n := 0
+
+	rules := 0
 	for _, u := range manifests(t, roleFiles(t)...) {
 		if role, _, _ := unstructured.NestedString(u.Object, "roleRef", "name"); role == perNamespace && u.GetKind() != "RoleBinding" {
 			t.Errorf("%s grants %s in all namespaces", u.GetName(), role)
@@ -65,17 +68,19 @@ func TestRules(t *testing.T) {
 			t.Fatalf("%s %s: %v", u.GetKind(), u.GetName(), err)
 		}
 		for _, rule := range r.Rules {
-			n++
+			rules++
 			if cmp.Equal(rule, exceptions[r.Name]) {
 				continue
 			}
-			for _, bad := range Check(rule, u.GetKind() == "ClusterRole" && r.Name != perNamespace) {
+			clusterWide := u.GetKind() == "ClusterRole" && r.Name != perNamespace
+			for _, bad := range Check(rule, clusterWide) {
 				t.Errorf("%s %s allows %s", u.GetKind(), u.GetName(), bad)
 			}
 		}
 	}
-	if n < 10 {
-		t.Errorf("only %d rules found", n)
+
+	if rules < 10 {
+		t.Errorf("found %d rules, want at least 10", rules)
 	}
 }
 
@@ -84,20 +89,34 @@ func TestCheckFinds(t *testing.T) {
 	rule := func(group, resource, verb string) rbacv1.PolicyRule {
 		return rbacv1.PolicyRule{APIGroups: []string{group}, Resources: []string{resource}, Verbs: []string{verb}}
 	}
+	const inRole, inClusterRole = false, true
+
+	// These are forbidden even within one namespace.
 	for _, r := range []rbacv1.PolicyRule{
-		rule("", "pods/exec", "create"), rule("", "nodes/proxy", "get"), rule("rbac.authorization.k8s.io", "roles", "bind"),
-		rule("rbac.authorization.k8s.io", "roles", "create"), rule("", "users", "impersonate"), rule("", "*", "get"), rule("*", "pods", "get"),
-		rule("apps", "deployments", "*"), rule("", "serviceaccounts/token", "create"), rule("", "secrets", "deletecollection"),
-		rule("admissionregistration.k8s.io", "validatingwebhookconfigurations", "patch"), rule("apiextensions.k8s.io", "customresourcedefinitions", "update"),
-		rule("", "pods/*", "get"), {NonResourceURLs: []string{"/*"}, Verbs: []string{"get"}},
+		rule("", "pods/exec", "create"),
+		rule("", "nodes/proxy", "get"),
+		rule("rbac.authorization.k8s.io", "roles", "bind"),
+		rule("rbac.authorization.k8s.io", "roles", "create"),
+		rule("", "users", "impersonate"),
+		rule("", "*", "get"),
+		rule("*", "pods", "get"),
+		rule("apps", "deployments", "*"),
+		rule("", "serviceaccounts/token", "create"),
+		rule("", "secrets", "deletecollection"),
+		rule("admissionregistration.k8s.io", "validatingwebhookconfigurations", "patch"),
+		rule("apiextensions.k8s.io", "customresourcedefinitions", "update"),
+		rule("", "pods/*", "get"),
+		{NonResourceURLs: []string{"/*"}, Verbs: []string{"get"}},
 	} {
-		if len(Check(r, false)) == 0 {
-			t.Errorf("nothing is found in %v", r)
+		if len(Check(r, inRole)) == 0 {
+			t.Errorf("Check accepts %v, want a violation", r)
 		}
 	}
+
+	// These may be read only within one namespace.
 	for _, res := range []string{"secrets", "pods", "pods/status", "deployments", "configmaps"} {
-		if r := rule("", res, "get"); len(Check(r, true)) == 0 || len(Check(r, false)) != 0 {
-			t.Errorf("%s: %v in a ClusterRole, %v in a Role", res, Check(r, true), Check(r, false))
+		if r := rule("", res, "get"); len(Check(r, inClusterRole)) == 0 || len(Check(r, inRole)) != 0 {
+			t.Errorf("%s: %v in a ClusterRole, %v in a Role; want a violation only in the ClusterRole", res, Check(r, inClusterRole), Check(r, inRole))
 		}
 	}
 }
@@ -106,21 +125,22 @@ func TestCheckFinds(t *testing.T) {
 // ServiceAccounts and roles.
 func TestAccounts(t *testing.T) {
 	accounts, roles := map[string]bool{}, map[string]bool{}
-	token := map[string]bool{}
+	mountsToken := map[string]bool{}
 	list := manifests(t, append(roleFiles(t), csiFiles(t)...)...)
 	for _, u := range list {
 		switch u.GetKind() {
 		case "ServiceAccount":
 			accounts[u.GetName()] = true
-			off, found, err := unstructured.NestedBool(u.Object, "automountServiceAccountToken")
+			automount, found, err := unstructured.NestedBool(u.Object, "automountServiceAccountToken")
 			if err != nil {
 				t.Fatal(err)
 			}
-			token[u.GetName()] = !found || off
+			mountsToken[u.GetName()] = !found || automount
 		case "Role", "ClusterRole":
 			roles[u.GetKind()+"/"+u.GetName()] = true
 		}
 	}
+
 	for _, u := range list {
 		switch u.GetKind() {
 		case "RoleBinding", "ClusterRoleBinding":
@@ -143,11 +163,13 @@ func TestAccounts(t *testing.T) {
 			}
 		}
 	}
+
 	for name := range accounts {
-		if !token[name] {
+		if !mountsToken[name] {
 			t.Errorf("%s mounts no token, which pods adopted from Rook may need", name)
 		}
 	}
+
 	// ServiceAccounts used by the pod builders.
 	for _, name := range []string{"rook-ceph-system", "rook-ceph-default", "rook-ceph-osd", "rook-ceph-mgr"} {
 		if !accounts[name] {
@@ -158,11 +180,12 @@ func TestAccounts(t *testing.T) {
 
 // kustomization.yaml names every file there is to apply.
 func TestKustomization(t *testing.T) {
-	got := manifests(t, "kustomization.yaml")[0]
-	list, _, err := unstructured.NestedStringSlice(got.Object, "resources")
+	kustomization := manifests(t, "kustomization.yaml")[0]
+	got, _, err := unstructured.NestedStringSlice(kustomization.Object, "resources")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	crds, err := filepath.Glob("../../deploy/crds/*.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -171,14 +194,15 @@ func TestKustomization(t *testing.T) {
 	for _, f := range crds {
 		want = append(want, "crds/"+filepath.Base(f))
 	}
+
 	slices.Sort(want)
-	slices.Sort(list)
-	if diff := cmp.Diff(want, list); diff != "" {
+	slices.Sort(got)
+	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
-// csiFiles are the manifests of deploy/csi/rbac.
+// csiFiles returns the paths of the manifests in deploy/csi/rbac, relative to deploy/.
 func csiFiles(t *testing.T) []string {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join("..", "..", "deploy", "csi", "rbac", "*.yaml"))
@@ -208,10 +232,12 @@ func exceptions() map[string][]string {
 func TestCSIRules(t *testing.T) {
 	rules := 0
 	for _, file := range csiFiles(t) {
-		allowed := map[string]bool{}
+		// The keys are the file's exceptions, and a value says whether a rule has needed the exception.
+		exceptionUsed := map[string]bool{}
 		for _, e := range exceptions()[file] {
-			allowed[e] = false
+			exceptionUsed[e] = false
 		}
+
 		for _, u := range manifests(t, file) {
 			if u.GetKind() != "Role" && u.GetKind() != "ClusterRole" {
 				continue
@@ -223,21 +249,22 @@ func TestCSIRules(t *testing.T) {
 			for _, rule := range r.Rules {
 				rules++
 				for _, bad := range Check(rule, u.GetKind() == "ClusterRole") {
-					if _, ok := allowed[bad]; !ok {
+					if _, ok := exceptionUsed[bad]; !ok {
 						t.Errorf("%s: %s %s allows %s", file, u.GetKind(), u.GetName(), bad)
 					}
-					allowed[bad] = true
+					exceptionUsed[bad] = true
 				}
 			}
 		}
-		for e, used := range allowed {
+
+		for e, used := range exceptionUsed {
 			if !used {
 				t.Errorf("%s: the exception %q is not needed any more", file, e)
 			}
 		}
 	}
 	if rules < 40 {
-		t.Errorf("only %d rules found", rules)
+		t.Errorf("found %d rules, want at least 40", rules)
 	}
 }
 
@@ -256,6 +283,7 @@ func TestCSIBindings(t *testing.T) {
 			}
 		}
 	}
+
 	for _, file := range csiFiles(t) {
 		roles := map[string]bool{}
 		for _, u := range manifests(t, file) {
@@ -281,9 +309,11 @@ func TestCSIBindings(t *testing.T) {
 	}
 }
 
-// Every write to a kind that leads to other credentials is either the operator's or tested below with its policy.
+// Whoever may write workloads, Secrets, ConfigMaps, PersistentVolumes or nodes can obtain other credentials. Apart from the
+// operator's own roles, a role may have such a write only if it is listed here as confined by an admission policy.
 func TestWritesAreConfined(t *testing.T) {
-	operators := []string{"rook-ceph-cluster-mgmt", "rook-ceph-object-bucket", "castellan-csi"}
+	operatorRoles := []string{"rook-ceph-cluster-mgmt", "rook-ceph-object-bucket", "castellan-csi"}
+	// The keys are "role resource", and the values are the exact verbs.
 	confined := map[string]string{
 		"rook-ceph-osd configmaps":               "create patch",
 		"rook-ceph-purge-osd deployments":        "patch",
@@ -292,28 +322,38 @@ func TestWritesAreConfined(t *testing.T) {
 		"castellan-node-fencing nodes":           "patch",
 		"ctrlplugin-cr persistentvolumes":        "create update patch delete",
 	}
+
 	unused := maps.Clone(confined)
 	for _, u := range manifests(t, append(roleFiles(t), csiFiles(t)...)...) {
-		if !strings.HasSuffix(u.GetKind(), "Role") || slices.Contains(operators, u.GetName()) {
+		if !strings.HasSuffix(u.GetKind(), "Role") || slices.Contains(operatorRoles, u.GetName()) {
 			continue
 		}
 		var role rbacv1.ClusterRole
 		must(t, runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &role))
+
+		// The controller plugins of all drivers share one entry, so drop the part of the name that identifies the driver.
 		if i := strings.Index(role.Name, "ctrlplugin"); i >= 0 {
 			role.Name = role.Name[i:]
 		}
+
 		for _, rule := range role.Rules {
 			writes := strings.Join(slices.DeleteFunc(rule.Verbs, func(v string) bool { return slices.Contains(reads, v) }), " ")
 			for _, kind := range rule.Resources {
-				leadsOn := kind == "persistentvolumes" || kind == "nodes" || kind != "leases" && slices.Contains(deniedClusterWide, kind)
-				if key := role.Name + " " + kind; leadsOn && writes != "" {
-					if delete(unused, key); confined[key] != writes {
-						t.Errorf("%s may %s %s, and no admission policy confines that", u.GetName(), writes, kind)
-					}
+				isWorkloadOrConfig := kind != "leases" && slices.Contains(deniedClusterWide, kind)
+				leadsToCredentials := kind == "persistentvolumes" || kind == "nodes" || isWorkloadOrConfig
+				if !leadsToCredentials || writes == "" {
+					continue
+				}
+
+				key := role.Name + " " + kind
+				delete(unused, key)
+				if confined[key] != writes {
+					t.Errorf("%s may %s %s, and no admission policy confines that", u.GetName(), writes, kind)
 				}
 			}
 		}
 	}
+
 	if len(unused) > 0 {
 		t.Errorf("not granted any more: %v", unused)
 	}

@@ -19,7 +19,7 @@ type permission struct {
 	Group, Resource, Verb string
 }
 
-// permissions returns what the manifest grants to each ServiceAccount.
+// permissions returns what the roles and bindings in list grant, keyed by the name of the ServiceAccount.
 func permissions(t *testing.T, list []*unstructured.Unstructured) map[string][]permission {
 	t.Helper()
 	roles := map[string][]rbacv1.PolicyRule{}
@@ -34,6 +34,7 @@ func permissions(t *testing.T, list []*unstructured.Unstructured) map[string][]p
 		}
 		roles[key(u.GetKind(), u.GetNamespace(), u.GetName())] = r.Rules
 	}
+
 	out := map[string][]permission{}
 	for _, u := range list {
 		if u.GetKind() != "RoleBinding" && u.GetKind() != "ClusterRoleBinding" {
@@ -43,13 +44,14 @@ func permissions(t *testing.T, list []*unstructured.Unstructured) map[string][]p
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(u.Object, &b, true); err != nil {
 			t.Fatalf("%s %s: %v", u.GetKind(), u.GetName(), err)
 		}
+
 		scope := u.GetNamespace()
 		if scope == "" {
 			scope = "cluster"
 		}
 		rules, ok := roles[key(b.RoleRef.Kind, u.GetNamespace(), b.RoleRef.Name)]
 		if !ok {
-			t.Errorf("%s %s is of a role that is not there", u.GetKind(), u.GetName())
+			t.Errorf("%s %s refers to a role that does not exist", u.GetKind(), u.GetName())
 		}
 		for _, s := range b.Subjects {
 			for _, r := range rules {
@@ -57,6 +59,7 @@ func permissions(t *testing.T, list []*unstructured.Unstructured) map[string][]p
 			}
 		}
 	}
+
 	for name := range out {
 		slices.SortFunc(out[name], func(a, b permission) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 		out[name] = slices.Compact(out[name])
@@ -64,18 +67,20 @@ func permissions(t *testing.T, list []*unstructured.Unstructured) map[string][]p
 	return out
 }
 
+// expand lists each combination of group, resource and verb in a rule.
 func expand(scope string, r rbacv1.PolicyRule) []permission {
 	var out []permission
 	for _, g := range r.APIGroups {
 		for _, res := range r.Resources {
 			for _, v := range r.Verbs {
-				out = append(out, permission{scope, g, res, v})
+				out = append(out, permission{Scope: scope, Group: g, Resource: res, Verb: v})
 			}
 		}
 	}
 	return out
 }
 
+// readManifests reads the objects of the named files in deploy/csi/rbac.
 func readManifests(t *testing.T, files ...string) []*unstructured.Unstructured {
 	t.Helper()
 	var list []*unstructured.Unstructured
@@ -111,14 +116,17 @@ func TestLeastPrivilege(t *testing.T) {
 		slices.SortFunc(out, func(a, b finding) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 		return out
 	}
-	all := `{drivers: {nfs: {enabled: true}, nvmeof: {enabled: true}}, operatorConfig: {driverSpecDefaults: {deployCsiAddons: true, generateOMapInfo: true}}, rbac: {secretNamespaces: [other]}}`
-	if f := risky(render(t, drivers, all, snapshots)); len(f) > 0 {
-		t.Errorf("by default the chart gives %v", f)
+
+	allFeatures := `{drivers: {nfs: {enabled: true}, nvmeof: {enabled: true}}, operatorConfig: {driverSpecDefaults: {deployCsiAddons: true, generateOMapInfo: true}}, rbac: {secretNamespaces: [other]}}`
+	if f := risky(render(t, drivers, allFeatures, snapshots)); len(f) > 0 {
+		t.Errorf("the chart grants %v, want no sensitive permission", f)
 	}
 	if f := risky(readManifests(t, "rbd.yaml", "cephfs.yaml", "nfs.yaml", "nvmeof.yaml")); len(f) > 0 {
-		t.Errorf("the manifests give %v", f)
+		t.Errorf("the manifests grant %v, want no sensitive permission", f)
 	}
-	// Verify that the check detects these permissions when they are requested.
+
+	// Verify that the check detects these permissions when they are requested. A permission prints as {scope group resource verb},
+	// and the core group is empty.
 	for values, want := range map[string]string{
 		`{rbac: {secretsClusterWide: true}}`:           "{cluster  secrets get}",
 		`{rbac: {kmsTenants: {clusterWide: true}}}`:    "{cluster  serviceaccounts/token create}",
@@ -126,7 +134,7 @@ func TestLeastPrivilege(t *testing.T) {
 	} {
 		found := risky(render(t, drivers, values))
 		if !slices.ContainsFunc(found, func(f finding) bool { return f.what == want }) {
-			t.Errorf("%s: %v is without %s", values, found, want)
+			t.Errorf("%s: the sensitive permissions are %v, want %s among them", values, found, want)
 		}
 	}
 }
@@ -136,20 +144,36 @@ func TestRBACFollowsFeatures(t *testing.T) {
 	has := func(values, account, resource string, apis ...string) bool {
 		return slices.ContainsFunc(permissions(t, render(t, drivers, values, apis...))[account], func(r permission) bool { return r.Resource == resource })
 	}
-	const ctrl = "rbd-csi-ceph-com-ctrlplugin-sa"
+	const rbdController = "rbd-csi-ceph-com-ctrlplugin-sa"
 	for _, c := range []struct {
 		values, account, resource string
 		apis                      []string
 		want                      bool
 	}{
-		{``, ctrl, "volumesnapshotcontents", nil, true},
-		{``, ctrl, "volumesnapshotcontents", []string{snapshots}, true},
-		{`drivers: {rbd: {snapshotPolicy: none}}`, ctrl, "volumesnapshotcontents", []string{snapshots}, false},
-		{`operatorConfig: {driverSpecDefaults: {snapshotPolicy: volumeSnapshot}}`, ctrl, "volumesnapshotcontents", nil, true},
-		{`drivers: {nfs: {enabled: true, deployCsiAddons: true}}`, "nfs-csi-ceph-com-nodeplugin-sa", "csiaddonsnodes", nil, false},
+		{account: rbdController, resource: "volumesnapshotcontents", want: true},
+		{account: rbdController, resource: "volumesnapshotcontents", apis: []string{snapshots}, want: true},
+		{
+			values:   `drivers: {rbd: {snapshotPolicy: none}}`,
+			account:  rbdController,
+			resource: "volumesnapshotcontents",
+			apis:     []string{snapshots},
+			want:     false,
+		},
+		{
+			values:   `operatorConfig: {driverSpecDefaults: {snapshotPolicy: volumeSnapshot}}`,
+			account:  rbdController,
+			resource: "volumesnapshotcontents",
+			want:     true,
+		},
+		{
+			values:   `drivers: {nfs: {enabled: true, deployCsiAddons: true}}`,
+			account:  "nfs-csi-ceph-com-nodeplugin-sa",
+			resource: "csiaddonsnodes",
+			want:     false,
+		},
 	} {
 		if got := has(c.values, c.account, c.resource, c.apis...); got != c.want {
-			t.Errorf("%q %v: %s may use %s: %t", c.values, c.apis, c.account, c.resource, got)
+			t.Errorf("%q %v: %s may use %s: %t, want %t", c.values, c.apis, c.account, c.resource, got, c.want)
 		}
 	}
 }
@@ -161,10 +185,10 @@ func TestRBACAllowsCSIAddonsWithDefaultValues(t *testing.T) {
 		for _, plugin := range []string{"ctrlplugin", "nodeplugin"} {
 			account := driver + "-csi-ceph-com-" + plugin + "-sa"
 			for _, want := range []permission{
-				{"rook-ceph", "", "pods", "get"},
-				{"rook-ceph", "apps", "replicasets", "get"},
-				{"rook-ceph", "csiaddons.openshift.io", "csiaddonsnodes", "create"},
-				{"cluster", "authentication.k8s.io", "tokenreviews", "create"},
+				{Scope: "rook-ceph", Resource: "pods", Verb: "get"},
+				{Scope: "rook-ceph", Group: "apps", Resource: "replicasets", Verb: "get"},
+				{Scope: "rook-ceph", Group: "csiaddons.openshift.io", Resource: "csiaddonsnodes", Verb: "create"},
+				{Scope: "cluster", Group: "authentication.k8s.io", Resource: "tokenreviews", Verb: "create"},
 			} {
 				if !slices.Contains(granted[account], want) {
 					t.Errorf("%s lacks %v", account, want)
@@ -177,7 +201,7 @@ func TestRBACAllowsCSIAddonsWithDefaultValues(t *testing.T) {
 // The provisioner keeps a snapshot from being deleted during a restore by adding a finalizer to it.
 func TestProvisionerMayProtectASnapshot(t *testing.T) {
 	granted := permissions(t, render(t, drivers, ""))
-	want := permission{"cluster", "snapshot.storage.k8s.io", "volumesnapshots", "update"}
+	want := permission{Scope: "cluster", Group: "snapshot.storage.k8s.io", Resource: "volumesnapshots", Verb: "update"}
 	for _, account := range []string{"rbd-csi-ceph-com-ctrlplugin-sa", "cephfs-csi-ceph-com-ctrlplugin-sa"} {
 		if !slices.Contains(granted[account], want) {
 			t.Errorf("%s lacks %v", account, want)

@@ -9,15 +9,22 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Argo CD gives Helm nothing but the API versions.
+// TestSwitchWithoutLookup renders the operator chart as Argo CD does: Helm cannot look up objects, and knows only the API versions.
 func TestSwitchWithoutLookup(t *testing.T) {
 	const rookCRDs = "--api-versions=ceph.rook.io/v1/CephCluster"
+
+	// With Rook's CRDs, the chart asks for the values that `migrate values` prints.
 	_, err := template(t, operator, "", rookCRDs)
 	wantError(t, err, "kubectl castellan migrate values")
+
+	// Older releases of Rook lack this kind, so the chart takes the CRDs for its own and renders.
 	render(t, operator, "", rookCRDs+",csi.ceph.io/v1/ClientProfileReplication", "--show-only=templates/csi.yaml")
+
+	// Invalid migration values are refused.
 	_, err = template(t, operator, "{migration: {csiServiceAccounts: [default]}, csi: {installCsiOperator: false}}")
 	wantError(t, err, "default is not a ServiceAccount of Rook's", "set csi.installCsiOperator")
 
+	// With valid migration values, Rook's CSI ServiceAccounts and settings are kept.
 	const values = `{csi: {cephFSKernelMountOptions: ms_mode=crc}, imagePullSecrets: [{name: pull}],
   migration: {checked: true, csiServiceAccounts: [ceph-csi-rbd-ctrlplugin-sa, rook-csi-nfs-plugin-sa]}}`
 	expect(t, render(t, operator, values, rookCRDs, noCRDs, openShift), `
@@ -29,7 +36,8 @@ func TestSwitchWithoutLookup(t *testing.T) {
 		ConfigMap/rook-ceph-operator-config .data.CSI_CEPHFS_KERNEL_MOUNT_OPTIONS ms_mode=crc`)
 }
 
-// imageSetOfRook119 renders the switch of a release that is not named as Rook 1.19.5 assumes when it annotates the image set.
+// imageSetOfRook119 renders the switch for a release named "storage". Rook 1.19.5 annotates the ConfigMap of CSI images for a
+// release named "rook-ceph" regardless. The chart must claim the ConfigMap, and keep the images that the values do not pin.
 func (a api) imageSetOfRook119(t *testing.T) {
 	a.installFormer(t, operator, formerOperator)
 	a.create(t, `{apiVersion: v1, kind: ConfigMap, data: {plugin: live, resizer: live},
@@ -46,8 +54,9 @@ func (a api) imageSetOfRook119(t *testing.T) {
 	}
 }
 
-// operatorFromOldRook changes only the chart of a release of Rook 1.19 or older.
+// operatorFromOldRook upgrades an operator release of Rook 1.19 or older to our chart, without values for the migration.
 func (a api) operatorFromOldRook(t *testing.T) {
+	// The arguments are the kind, the name and the labels. Each workload uses the ServiceAccount of Rook's RBD plugin.
 	const workload = `{apiVersion: apps/v1, kind: %s, metadata: {name: %s, namespace: old, labels: {%s}}, spec: {selector: {matchLabels: {a: b}},
   template: {metadata: {labels: {a: b}}, spec: {serviceAccountName: rook-csi-rbd-plugin-sa, containers: [{name: c, image: c}]}}}}`
 	const values = "{crds: {enabled: false, csi: false}, currentNamespaceOnly: true}"
@@ -68,7 +77,9 @@ data: {CSI_PLUGIN_TOLERATIONS: "- key: a\n  operator: Exists"}
 ---
 {apiVersion: ceph.rook.io/v1, kind: CephCOSIDriver, metadata: {name: ceph-cosi-driver, namespace: old}, spec: {}}`)...)
 	a.create(t, `{apiVersion: v1, kind: ConfigMap, metadata: {name: rook-csi-operator-image-set-configmap, namespace: old}, data: {plugin: mine}}`)
-	users := a.create(t, fmt.Sprintf(workload, "Deployment", "mon", "app: rook-ceph-mon, rook-version: v1.18.1, ceph-version: 18.2.7-0"))
+	accountUsers := a.create(t, fmt.Sprintf(workload, "Deployment", "mon", "app: rook-ceph-mon, rook-version: v1.18.1, ceph-version: 18.2.7-0"))
+
+	// An OSD of old versions, a holder DaemonSet and a ceph-fuse volume each block the switch until they are gone.
 	obstacles := a.create(t, fmt.Sprintf(workload, "Deployment", "osd", "app: rook-ceph-osd, rook-version: v1.13.1, ceph-version: 17.2.7-0")+"\n---\n"+
 		fmt.Sprintf(workload, "DaemonSet", "csi-rbdplugin-holder-old", "")+`
 ---
@@ -80,17 +91,22 @@ data: {CSI_PLUGIN_TOLERATIONS: "- key: a\n  operator: Exists"}
 		must(t, a.Delete(t.Context(), obj))
 	}
 
-	// Only Rook needs the tolerations, and the images follow the chart from the upgrade after the switch.
-	for _, want := range [][2]string{{`- key: a\n  operator: Exists`, "mine"}, {"", "quay.io/cephcsi/cephcsi:v3.18.1"}} {
-		tolerations, image := want[0], want[1]
+	// The first upgrade is the switch, which keeps Rook's CSI tolerations and the user's image. The second upgrade drops the
+	// tolerations, which only Rook needs, and sets the chart's image.
+	for _, want := range []struct{ tolerations, image string }{
+		{tolerations: `- key: a\n  operator: Exists`, image: "mine"},
+		{tolerations: "", image: "quay.io/cephcsi/cephcsi:v3.18.1"},
+	} {
 		a.install(t, operator, values)
-		expect(t, a.list(t, "v1", "ConfigMap"), "ConfigMap/rook-csi-operator-image-set-configmap .data.plugin "+image)
+		expect(t, a.list(t, "v1", "ConfigMap"), "ConfigMap/rook-csi-operator-image-set-configmap .data.plugin "+want.image)
 		expect(t, append(a.survivors(t, former), a.list(t, "rbac.authorization.k8s.io/v1", "ClusterRoleBinding")...), `
 			ClusterRoleBinding/old-kept-csi-keys .subjects[*].name rook-csi-rbd-plugin-sa
 			ConfigMap/rook-ceph-operator-config .data.ROOK_DELETE_UNUSED_CRUSH_RULES false
-			ConfigMap/rook-ceph-operator-config .data.CSI_PLUGIN_TOLERATIONS `+tolerations)
+			ConfigMap/rook-ceph-operator-config .data.CSI_PLUGIN_TOLERATIONS `+want.tolerations)
 	}
-	must(t, a.Delete(t.Context(), users[0]))
+
+	// Rook's ServiceAccount is kept only as long as a workload uses it.
+	must(t, a.Delete(t.Context(), accountUsers[0]))
 	a.install(t, operator, values)
 	expect(t, a.list(t, "v1", "ServiceAccount"), "ServiceAccount/rook-csi-rbd-plugin-sa absent")
 }

@@ -28,13 +28,15 @@ var (
 		"secrets", "configmaps", "pods", "deployments", "daemonsets", "statefulsets", "replicasets", "jobs", "cronjobs", "podtemplates",
 		"replicationcontrollers", "leases",
 	}
+	// reads are the verbs that change nothing.
 	reads = []string{"get", "list", "watch"}
 )
 
-// Check returns a rule's violations. clusterWide is true for the rules of a ClusterRole.
+// Check describes each forbidden permission that a rule grants. clusterWide says whether the rule applies in all namespaces.
 func Check(r rbacv1.PolicyRule, clusterWide bool) []string {
 	var bad []string
 	report := func(format string, args ...any) { bad = append(bad, fmt.Sprintf(format, args...)) }
+
 	for _, v := range r.Verbs {
 		if slices.Contains(deniedVerbs, v) {
 			report("verb %s", v)
@@ -48,14 +50,15 @@ func Check(r rbacv1.PolicyRule, clusterWide bool) []string {
 			report("all of %s", u)
 		}
 	}
+
 	for _, res := range r.Resources {
-		base, _, _ := strings.Cut(res, "/")
+		withoutSubresource, _, _ := strings.Cut(res, "/")
 		switch {
 		case slices.Contains(deniedAnywhere, res), strings.HasPrefix(res, "*/"), strings.HasSuffix(res, "/*"):
 			report("%s", res)
 		case slices.Contains(deniedWrites, res) && !onlyReads(r.Verbs):
 			report("writing %s", res)
-		case clusterWide && slices.Contains(deniedClusterWide, base):
+		case clusterWide && slices.Contains(deniedClusterWide, withoutSubresource):
 			report("%s outside of a namespace", res)
 		}
 	}

@@ -50,6 +50,8 @@ func TestWithAPIServer(t *testing.T) {
 		Contexts:  map[string]*clientcmdapi.Context{"test": {Cluster: "test", AuthInfo: "test"}}, CurrentContext: "test",
 	}, a.kubeconfig))
 
+	// Upgrade a stand-in for Rook's operator release, which has a CRD and the Deployment. Both must be kept, and the
+	// Deployment must lose Rook's arguments and volume.
 	former := a.installFormer(t, operator, readFile(t, deploy+"/crds/csi.ceph.io_cephconnections.yaml")+formerOperator)
 	a.install(t, operator, "{obcProvisionerNamePrefix: buckets, image: {repository: mirror/castellan}}")
 	expect(t, a.survivors(t, former), `
@@ -65,13 +67,17 @@ func TestWithAPIServer(t *testing.T) {
 	t.Run("no outage", a.in(t, "outage").refusesOutages)
 	t.Run("Secrets of StorageClasses", a.in(t, "classes").discoversSecrets)
 
+	// Uninstalling the operator must keep the CRD.
 	_, err := helm(t, "", "uninstall", "rook-ceph", "--kubeconfig", a.kubeconfig, "--namespace", a.namespace)
 	must(t, err)
-	a.survivors(t, former[:1])
+	formerCRD := former[:1]
+	a.survivors(t, formerCRD)
+
 	t.Run("operator from an old Rook", a.in(t, "old").operatorFromOldRook)
 	t.Run("image set of Rook 1.19", a.in(t, "renamed").imageSetOfRook119)
 }
 
+// in returns a copy of a that works in another namespace. It creates the namespace if necessary.
 func (a api) in(t *testing.T, namespace string) api {
 	t.Helper()
 	must(t, client.IgnoreAlreadyExists(a.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})))
@@ -79,6 +85,7 @@ func (a api) in(t *testing.T, namespace string) api {
 	return a
 }
 
+// upgrade runs `helm upgrade --install`. The release is named after the chart's directory.
 func (a api) upgrade(t *testing.T, chart, values string, flags ...string) (string, error) {
 	t.Helper()
 	return helm(t, values, append([]string{"upgrade", "--install", filepath.Base(chart), chart, "--values=-", "--kubeconfig", a.kubeconfig, "--namespace", a.namespace}, flags...)...)
@@ -103,7 +110,8 @@ func (a api) warns(t *testing.T, chart, values string, words ...string) {
 	}
 }
 
-// refuses checks that Helm fails before it records a revision, which precedes any change.
+// refuses checks that an upgrade fails with an error that has the words, and that it changes nothing. Helm records a revision
+// in a Secret before its first change, so the number of Secrets must stay the same.
 func (a api) refuses(t *testing.T, chart, values string, words ...string) {
 	t.Helper()
 	var before, after corev1.SecretList
@@ -116,7 +124,8 @@ func (a api) refuses(t *testing.T, chart, values string, words ...string) {
 	}
 }
 
-// installFormer installs a manifest as the release of chart, as a stand-in for Rook's chart.
+// installFormer installs a manifest as the release of chart, as a stand-in for Rook's chart. It returns the
+// stored objects, in the order of the manifest.
 func (a api) installFormer(t *testing.T, chart, manifest string) []*unstructured.Unstructured {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), filepath.Base(chart))
@@ -127,13 +136,16 @@ func (a api) installFormer(t *testing.T, chart, manifest string) []*unstructured
 	return a.survivors(t, objects(t, manifest))
 }
 
-// survivors reads objects again, and fails if any was deleted or recreated.
+// survivors returns the current state of the objects, and fails the test if any was deleted or recreated.
 func (a api) survivors(t *testing.T, list []*unstructured.Unstructured) (live []*unstructured.Unstructured) {
 	t.Helper()
 	for _, old := range list {
 		u := old.DeepCopy()
 		must(t, a.Get(t.Context(), client.ObjectKey{Namespace: a.namespace, Name: u.GetName()}, u))
-		if u.GetDeletionTimestamp() != nil || old.GetUID() != "" && old.GetUID() != u.GetUID() {
+
+		// An object that was parsed from a manifest has no UID to compare.
+		recreated := old.GetUID() != "" && old.GetUID() != u.GetUID()
+		if u.GetDeletionTimestamp() != nil || recreated {
 			t.Errorf("%s was deleted", id(u))
 		}
 		live = append(live, u)
@@ -160,7 +172,8 @@ func (a api) list(t *testing.T, apiVersion, kind string) (out []*unstructured.Un
 	return out
 }
 
-// acceptsAll applies the rendered cases and the CSI manifests. Apply rejects unknown fields.
+// acceptsAll applies the rendered cases and the CSI manifests. Apply rejects unknown fields. The server must
+// also store the specs of the CSI kinds exactly as they were sent.
 func (a api) acceptsAll(t *testing.T) {
 	files, err := filepath.Glob(deploy + "/csi/rbac/*.yaml")
 	must(t, err)
@@ -168,14 +181,16 @@ func (a api) acceptsAll(t *testing.T) {
 	for _, file := range files {
 		all = append(all, objects(t, readFile(t, file))...)
 	}
-	for _, c := range cases {
+	for _, c := range renderCases {
 		all = append(all, c.render(t)...)
 	}
+
 	skipped := regexp.MustCompile(`openshift|coreos|snapshot|gateway|apiextensions`) // not served, or already installed
 	for _, u := range slices.DeleteFunc(all, func(u *unstructured.Unstructured) bool { return skipped.MatchString(u.GetAPIVersion()) }) {
 		if u.GetNamespace() != "" {
 			a.in(t, u.GetNamespace())
 		}
+
 		got := u.DeepCopy()
 		if err := a.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(got), client.FieldOwner("test"), client.ForceOwnership, client.DryRunAll); err != nil {
 			t.Errorf("%s: %v", id(u), err)
@@ -207,7 +222,8 @@ func (a api) uninstall(t *testing.T, charts ...string) {
 	must(t, a.Delete(t.Context(), kept[0]))
 }
 
-// templateEqualsInstall renders the charts beside an operator with its own image and bucket provisioner.
+// templateEqualsInstall checks that the charts render the same with and without access to the cluster, although the installed
+// operator has its own image and bucket provisioner, which a chart could look up.
 // The default of blockImageFeatures is the one thing that differs; see choosesImageFeatures.
 func (a api) templateEqualsInstall(t *testing.T) {
 	const clusterValues = `{operatorNamespace: castellan, toolbox: {enabled: true}, blockImageFeatures: "layering,exclusive-lock"}`
@@ -238,6 +254,7 @@ cephECBlockPools:
 	a.install(t, cluster, values+"blockImageFeatures: layering") // as Rook's chart creates them
 	existing := classes()
 
+	// An upgrade keeps the features of existing classes. It warns only if the user asked for other features.
 	notes := warnings(a.install(t, cluster, values))
 	if strings.Contains(notes, "imageFeatures") {
 		t.Errorf("an upgrade with default values warns about imageFeatures:\n%s", notes)
@@ -252,6 +269,7 @@ cephECBlockPools:
 		StorageClass/ceph-block .parameters.imageFeatures layering
 		StorageClass/block-ec .parameters.imageFeatures layering`)
 
+	// Classes that are created anew get the new default.
 	for _, class := range existing {
 		must(t, a.Delete(t.Context(), class))
 	}
@@ -263,25 +281,29 @@ cephECBlockPools:
 	a.uninstall(t, cluster)
 }
 
-// migrateCheck checks values against the releases of a Rook operator in the namespace.
+// migrateCheck does what `migrate check` does with a values file. That needs a Rook operator in the namespace, so its
+// Deployment exists for the duration of the call.
 func (a api) migrateCheck(t *testing.T, values string) migrate.ValuesReport {
 	t.Helper()
 	former := objects(t, formerOperator)[0]
 	former.SetNamespace(a.namespace)
 	must(t, a.Create(t.Context(), former))
 	defer func() { must(t, a.Delete(t.Context(), former)) }()
+
 	s := runtime.NewScheme()
 	must(t, errors.Join(scheme.AddToScheme(s), cephv1.AddToScheme(s), csiv1.AddToScheme(s), bucketv1alpha1.AddToScheme(s)))
 	c := server.Client(t, s)
-	in, err := migrate.Read(t.Context(), c, a.namespace, true)
+
+	installation, err := migrate.Read(t.Context(), c, a.namespace, true)
 	must(t, err)
 	files, err := migrate.ReadValues([]string{tempFile(t, values)})
 	must(t, err)
-	r, err := files.CheckWith(t.Context(), c, in)
+	r, err := files.CheckWith(t.Context(), c, installation)
 	must(t, err)
 	return r
 }
 
+// formerOperator and formerCluster stand for what Rook's operator chart and cluster chart have installed.
 const formerOperator = `---
 apiVersion: apps/v1
 kind: Deployment
@@ -321,25 +343,34 @@ provisioner: castellan.rbd.csi.ceph.com
 parameters: {clusterID: former, pool: ceph-blockpool, imageFormat: "2", imageFeatures: layering, csi.storage.k8s.io/fstype: ext4}
 `
 
+// clusterFromRook upgrades a release of Rook's cluster chart to ours.
 func (a api) clusterFromRook(t *testing.T) {
 	const values = "operatorNamespace: castellan\n"
 	former := a.installFormer(t, cluster, formerCluster)
+	formerClass := former[3]
+
+	// Helm and `migrate check` both refuse values that would delete or replace what holds data.
 	const lossy = values + "clusterName: other\ncephBlockPools: []"
 	lost := []string{"would delete CephBlockPool ceph-blockpool", "would replace CephCluster former"}
 	a.refuses(t, cluster, lossy, lost...)
-	wantError(t, errors.New(messages(a.migrateCheck(t, lossy), true)), lost...)
+	wantError(t, errors.New(blockers(a.migrateCheck(t, lossy))), lost...)
+
+	// The switch keeps the Ceph image, the msgr2 setting and the parameters of the existing StorageClass.
 	a.warns(t, cluster, values, "castellan.cephfs.csi.ceph.com does not exist yet", "set cephObjectStores[0].storageClass.provisioner to buckets.ceph.rook.io/bucket")
 	expect(t, append(a.survivors(t, former), a.list(t, "storage.k8s.io/v1", "StorageClass")...), `
 		CephCluster/former .spec.cephVersion.image quay.io/ceph/ceph:v19.2.3
 		CephCluster/former .spec.network.connections.requireMsgr2 true
 		StorageClass/ceph-bucket .provisioner former.ceph.rook.io/bucket
 		StorageClass/ceph-block .allowVolumeExpansion true
-		StorageClass/ceph-block .parameters `+field(t, former[3], ".parameters"))
+		StorageClass/ceph-block .parameters `+field(t, formerClass, ".parameters"))
 
+	// Kubernetes forbids these changes to a StorageClass. Some are refused, while other image features only cause a warning.
 	a.refuses(t, cluster, values+`cephBlockPools: [{name: ceph-blockpool, spec: {}, storageClass: {enabled: true, name: ceph-block, reclaimPolicy: Retain, parameters: {encrypted: "true"}}}]`,
 		"cannot change reclaimPolicy, parameters.encrypted of the existing StorageClass ceph-block", "existing volumes keep the policy Delete")
 	a.warns(t, cluster, values+`cephBlockPools: [{name: ceph-blockpool, spec: {replicated: {size: 3}}, storageClass: {enabled: true, name: ceph-block, parameters: {imageFeatures: none}}}]`,
 		"cannot change parameters.imageFeatures of the existing StorageClass ceph-block")
+
+	// The Ceph version changes only when the values name a tag.
 	a.install(t, cluster, values+"cephImage: {repository: mirror/ceph}")
 	expect(t, a.survivors(t, former), `CephCluster/former .spec.cephVersion.image mirror/ceph:v19.2.3`)
 	a.install(t, cluster, values+"cephImage: {tag: v20.2.4}\ncephObjectStores: []") // after the switch, removing is allowed
@@ -350,9 +381,12 @@ func (a api) clusterFromRook(t *testing.T) {
 func (a api) driversFromRook(t *testing.T) {
 	former := a.create(t, `{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: drivers}, spec: {controllerPlugin: {replicas: 3}}}`)
 	a.install(t, drivers, "drivers: {nfs: {enabled: true}}", "--take-ownership")
+
+	// The user edits the adopted Driver by hand, and then upgrades with other values.
 	must(t, a.Patch(t.Context(), a.survivors(t, former)[0], client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"labels":{"mine":"a"}},"spec":{"clusterName":"east"}}`))))
 	a.warns(t, drivers, `{operatorConfig: {driverSpecDefaults: {log: {rotation: null}}}, drivers: {rbd: {deployCsiAddons: true}, cephfs: {enabled: false}}}`,
 		"Driver cephfs.csi.ceph.com has left the values, and keeps running")
+
 	a.survivors(t, former)
 	expect(t, append(a.list(t, "csi.ceph.io/v1", "Driver"), a.list(t, "csi.ceph.io/v1", "OperatorConfig")...), `
 		Driver/rbd.csi.ceph.com .spec['clusterName','deployCsiAddons','controllerPlugin'] east true {"replicas":3,"serviceAccountName":"rbd-csi-ceph-com-ctrlplugin-sa"}
@@ -362,11 +396,15 @@ func (a api) driversFromRook(t *testing.T) {
 		OperatorConfig/ceph-csi-operator-config .spec.driverSpecDefaults {"log":{"verbosity":0}}`)
 }
 
-// refusesOutages upgrades releases that hold more than the new chart would keep.
+// refusesOutages checks that an upgrade is refused if it would take away an object or a permission that is in use.
 func (a api) refusesOutages(t *testing.T) {
 	const account = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: %s}\n"
+
+	// The former operator release contains a pool.
 	a.installFormer(t, operator, "apiVersion: ceph.rook.io/v1\nkind: CephBlockPool\nmetadata: {name: data}\nspec: {replicated: {size: 3}}")
 	a.refuses(t, operator, "", "would delete CephBlockPool data")
+
+	// The former operator release contains a ServiceAccount that a DaemonSet uses. The volume and the classes are for the next step.
 	a.installFormer(t, operator, fmt.Sprintf(account, "my-plugin-sa"))
 	a.create(t, `{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: plugin, namespace: outage}, spec: {selector: {matchLabels: {a: b}},
   template: {metadata: {labels: {a: b}}, spec: {serviceAccountName: my-plugin-sa, containers: [{name: c, image: c}]}}}}
@@ -381,6 +419,7 @@ func (a api) refusesOutages(t *testing.T) {
   parameters: {csi.storage.k8s.io/provisioner-secret-namespace: "${pvc.namespace}"}}`)
 	a.refuses(t, operator, "", "would delete ServiceAccount my-plugin-sa")
 
+	// The former drivers release contains a Driver that has a volume, and may read Secrets in all namespaces.
 	former := a.installFormer(t, drivers, fmt.Sprintf(account, "mine")+`---
 apiVersion: csi.ceph.io/v1
 kind: Driver
@@ -392,6 +431,8 @@ kind: ClusterRole
 metadata: {name: outage-rbd-csi-ceph-com-ctrlplugin-cr}
 rules: [{apiGroups: [""], resources: [secrets], verbs: [get]}]`)
 	a.refuses(t, drivers, "", "would delete Driver outage.rbd.csi.ceph.com, which PersistentVolume data uses")
+
+	// These values keep the Driver, but the two StorageClasses also need its access to Secrets.
 	const values = "drivers: {rbd: {name: outage.rbd.csi.ceph.com, nodePlugin: {serviceAccountName: mine}}, cephfs: {enabled: false}}\n"
 	a.refuses(t, drivers, values, "encryption keys of StorageClass encrypted", "Secrets of StorageClass tenants")
 	a.refuses(t, drivers, values+"rbac: {nodeSecrets: [vault]}", "Secrets of StorageClass tenants")
@@ -399,25 +440,32 @@ rules: [{apiGroups: [""], resources: [secrets], verbs: [get]}]`)
 	a.survivors(t, former)
 }
 
+// discoversSecrets checks that the drivers chart grants access to the Secrets that existing StorageClasses of its drivers name,
+// and that its notes name the classes that it cannot cover.
 func (a api) discoversSecrets(t *testing.T) {
 	one := a.in(t, "one")
-	for _, class := range [][3]string{
-		{"one", "classes.rbd.csi.ceph.com", "one"}, {"by-claim", "classes.rbd.csi.ceph.com", "${pvc.namespace}"},
-		{"not-ours", "other.example.com", "other"}, {"lost", "lost.rbd.csi.ceph.com", "other"},
+	for _, class := range []struct{ name, driver, secretNamespace string }{
+		{name: "one", driver: "classes.rbd.csi.ceph.com", secretNamespace: "one"},
+		{name: "by-claim", driver: "classes.rbd.csi.ceph.com", secretNamespace: "${pvc.namespace}"},
+		{name: "not-ours", driver: "other.example.com", secretNamespace: "other"},
+		{name: "lost", driver: "lost.rbd.csi.ceph.com", secretNamespace: "other"},
 	} {
-		a.create(t, `{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: `+class[0]+`}, provisioner: `+class[1]+
-			`, parameters: {csi.storage.k8s.io/node-stage-secret-name: `+class[0]+`, csi.storage.k8s.io/provisioner-secret-namespace: "`+class[2]+`"}}`)
+		// The node's Secret has the name of the class.
+		a.create(t, `{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: `+class.name+`}, provisioner: `+class.driver+
+			`, parameters: {csi.storage.k8s.io/node-stage-secret-name: `+class.name+`, csi.storage.k8s.io/provisioner-secret-namespace: "`+class.secretNamespace+`"}}`)
 	}
+
 	notes := a.install(t, drivers, `drivers: {rbd: {name: classes.rbd.csi.ceph.com}, cephfs: {enabled: false}}`)
 	expect(t, one.list(t, "rbac.authorization.k8s.io/v1", "Role"), `
 		Role/classes-ceph-csi-drivers-secrets-r .rules[0].resources[0] secrets
 		Role/classes-rbd-csi-ceph-com-nodeplugin-secrets-r .rules[*].resourceNames[*] by-claim one rook-csi-rbd-node`)
+
 	for text, want := range map[string]bool{
 		"these namespaces only: classes, one.": true, "StorageClass by-claim uses Secrets in namespaces that are not known": true,
 		"StorageClass lost uses the driver": true, "not-ours": false,
 	} {
 		if strings.Contains(notes, text) != want {
-			t.Errorf("the notes contain %q: %v\n%s", text, !want, notes)
+			t.Errorf("the notes contain %q: %t, want %t\n%s", text, !want, want, notes)
 		}
 	}
 }
