@@ -21,11 +21,12 @@ const (
 // absent, as the content of a file, removes the file from a machine.
 const absent = "absent"
 
-// machine returns a directory with the files and programs of a suitable machine, after changes.
+// machine returns the root directory of a fake machine that is suitable for a lab. changes replaces or adds files, by their
+// paths. A file in bin/ is the body of a shell script that stands in for the program of that name.
 func machine(t *testing.T, changes map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
-	for _, files := range []map[string]string{{
+	suitable := map[string]string{
 		"etc/os-release":      "ID=debian\nVERSION_ID=\"12\"",
 		"proc/meminfo":        "MemTotal: 8000000 kB\nMemAvailable: 7000000 kB",
 		"proc/self/mountinfo": cgroupV2,
@@ -39,7 +40,9 @@ func machine(t *testing.T, changes map[string]string) string {
 		"bin/pidof":           "false",
 		"bin/dpkg-query":      "echo install ok installed",
 		"bin/stat":            "echo ext4",
-	}, changes} {
+	}
+
+	for _, files := range []map[string]string{suitable, changes} {
 		for name, text := range files {
 			path := filepath.Join(dir, name)
 			if text == absent {
@@ -63,6 +66,7 @@ func machine(t *testing.T, changes map[string]string) string {
 	return dir
 }
 
+// run runs a command in the repository's root, on the fake machine in dir.
 func run(t *testing.T, dir string, args ...string) (string, error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
@@ -75,6 +79,7 @@ func run(t *testing.T, dir string, args ...string) (string, error) {
 	return string(out), err
 }
 
+// fiveGiB is a df that reports about 5 GiB of free space.
 const fiveGiB = "echo; echo disk 0 0 5300000"
 
 func TestMakeUpRefusesBeforeItBegins(t *testing.T) {
@@ -82,20 +87,22 @@ func TestMakeUpRefusesBeforeItBegins(t *testing.T) {
 		changes map[string]string
 		remedy  string
 	}{
-		"not root":         {map[string]string{"bin/id": "echo 1000"}, "sudo env"},
-		"no Go":            {map[string]string{"bin/go": "exit 127"}, "Install Go"},
-		"no micromamba":    {map[string]string{"bin/micromamba": "exit 127"}, "Install micromamba"},
-		"little memory":    {map[string]string{"proc/meminfo": "MemAvailable: 2097152 kB"}, "2048 MiB of memory"},
-		"little disk":      {map[string]string{"bin/df": fiveGiB}, "needs at least 10. Free some space"},
-		"overlay":          {map[string]string{"bin/stat": "echo overlayfs"}, "on one volume"},
-		"two disks":        {map[string]string{"cache/log": "", "bin/stat": `echo "$@"`}, "on one disk"},
-		"interrupted lab":  {map[string]string{"state/lab/lab.json": ""}, "make down"},
-		"interrupted dpkg": {map[string]string{"var/lib/dpkg/updates/0001": ""}, "dpkg --configure -a"},
+		"not root":         {changes: map[string]string{"bin/id": "echo 1000"}, remedy: "sudo env"},
+		"no Go":            {changes: map[string]string{"bin/go": "exit 127"}, remedy: "Install Go"},
+		"no micromamba":    {changes: map[string]string{"bin/micromamba": "exit 127"}, remedy: "Install micromamba"},
+		"little memory":    {changes: map[string]string{"proc/meminfo": "MemAvailable: 2097152 kB"}, remedy: "2048 MiB of memory"},
+		"little disk":      {changes: map[string]string{"bin/df": fiveGiB}, remedy: "needs at least 10. Free some space"},
+		"overlay":          {changes: map[string]string{"bin/stat": "echo overlayfs"}, remedy: "on one volume"},
+		"two disks":        {changes: map[string]string{"cache/log": "", "bin/stat": `echo "$@"`}, remedy: "on one disk"},
+		"interrupted lab":  {changes: map[string]string{"state/lab/lab.json": ""}, remedy: "make down"},
+		"interrupted dpkg": {changes: map[string]string{"var/lib/dpkg/updates/0001": ""}, remedy: "dpkg --configure -a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// The real program would start a lab if the check were missing.
 			out, err := run(t, machine(t, c.changes), "make", "up", "LAB=/nonexistent/castellan-lab")
-			if first, _, _ := strings.Cut(out, "\n"); err == nil || !strings.Contains(first, c.remedy) || strings.Count(out, "\n") != 2 {
+
+			first, _, _ := strings.Cut(out, "\n")
+			if err == nil || !strings.Contains(first, c.remedy) || strings.Count(out, "\n") != 2 {
 				t.Errorf("want only %q and make's error, got %v:\n%s", c.remedy, err, out)
 			}
 		})
@@ -107,14 +114,17 @@ func TestMakeUpOffersAContainerOnAnUnsuitableMachine(t *testing.T) {
 		changes map[string]string
 		problem string
 	}{
-		"Fedora":                         {map[string]string{"etc/os-release": "ID=fedora\nPRETTY_NAME=Fedora"}, "this is Fedora"},
-		"Debian 11":                      {map[string]string{"etc/os-release": "ID=debian\nVERSION_ID=11"}, "Debian's tools"},
-		"arm64":                          {map[string]string{"bin/uname": "echo aarch64"}, "this machine is aarch64"},
-		"root may not create namespaces": {map[string]string{"bin/unshare": "false"}, "namespaces"},
-		"no loop devices":                {map[string]string{"dev/loop-control": absent}, "loop devices"},
-		"read-only cgroups":              {map[string]string{"proc/self/mountinfo": strings.Replace(cgroupV2, "rw,", "ro,", 1)}, "no hierarchy"},
-		"no memory controller":           {map[string]string{"proc/self/mountinfo": cgroupV2 + "\n" + cgroupV1}, "controller memory"},
-		"a container's own cgroups":      {map[string]string{"sys/fs/cgroup/cgroup.type": "domain", "sys/fs/cgroup/cgroup.procs": "1"}, "cgroup namespace"},
+		"Fedora":                         {changes: map[string]string{"etc/os-release": "ID=fedora\nPRETTY_NAME=Fedora"}, problem: "this is Fedora"},
+		"Debian 11":                      {changes: map[string]string{"etc/os-release": "ID=debian\nVERSION_ID=11"}, problem: "Debian's tools"},
+		"arm64":                          {changes: map[string]string{"bin/uname": "echo aarch64"}, problem: "this machine is aarch64"},
+		"root may not create namespaces": {changes: map[string]string{"bin/unshare": "false"}, problem: "namespaces"},
+		"no loop devices":                {changes: map[string]string{"dev/loop-control": absent}, problem: "loop devices"},
+		"read-only cgroups":              {changes: map[string]string{"proc/self/mountinfo": strings.Replace(cgroupV2, "rw,", "ro,", 1)}, problem: "no hierarchy"},
+		"no memory controller":           {changes: map[string]string{"proc/self/mountinfo": cgroupV2 + "\n" + cgroupV1}, problem: "controller memory"},
+		"a container's own cgroups": {
+			changes: map[string]string{"sys/fs/cgroup/cgroup.type": "domain", "sys/fs/cgroup/cgroup.procs": "1"},
+			problem: "cgroup namespace",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			out, err := run(t, machine(t, c.changes), "make", "up", "LAB=/nonexistent/castellan-lab")
@@ -133,28 +143,30 @@ func TestPreflightAccepts(t *testing.T) {
 		warns   bool
 	}{
 		"Debian 12":              {},
-		"Debian testing":         {map[string]string{"etc/os-release": "ID=debian"}, true},
-		"Ubuntu":                 {map[string]string{"etc/os-release": "ID=ubuntu\nID_LIKE=debian\nVERSION_ID=24.04"}, true},
-		"less disk, but built":   {map[string]string{"bin/df": fiveGiB, "cache/parts/golden/a": ""}, false},
-		"cgroup v1":              {map[string]string{"proc/self/mountinfo": cgroupV1 + cgroupV1Memory}, false},
-		"the host's root cgroup": {map[string]string{"sys/fs/cgroup/cgroup.procs": "2"}, false},
-		"another lab":            {map[string]string{"state/other/lab.json": ""}, false},
-		"dpkg is running":        {map[string]string{"var/lib/dpkg/updates/0001": "", "bin/pidof": "true"}, false},
+		"Debian testing":         {changes: map[string]string{"etc/os-release": "ID=debian"}, warns: true},
+		"Ubuntu":                 {changes: map[string]string{"etc/os-release": "ID=ubuntu\nID_LIKE=debian\nVERSION_ID=24.04"}, warns: true},
+		"less disk, but built":   {changes: map[string]string{"bin/df": fiveGiB, "cache/parts/golden/a": ""}},
+		"cgroup v1":              {changes: map[string]string{"proc/self/mountinfo": cgroupV1 + cgroupV1Memory}},
+		"the host's root cgroup": {changes: map[string]string{"sys/fs/cgroup/cgroup.procs": "2"}},
+		"another lab":            {changes: map[string]string{"state/other/lab.json": ""}},
+		"dpkg is running":        {changes: map[string]string{"var/lib/dpkg/updates/0001": "", "bin/pidof": "true"}},
 	} {
 		if out, err := run(t, machine(t, c.changes), "hack/preflight"); err != nil || (out != "") != c.warns {
-			t.Errorf("%s: %v: %s", name, err, out)
+			t.Errorf("%s: got the error %v and the output %q, want no error and a warning: %t", name, err, out, c.warns)
 		}
 	}
 }
 
 func TestProgressReportsAndKeepsTheExitCode(t *testing.T) {
+	// The fake sleep shortens the wait between reports. The command waits until it has seen a report, and then exits with 3.
 	// The last sleep outlives the script, so it must not write to the directory that the test removes.
 	dir := machine(t, map[string]string{
 		"bin/sleep": "exec /bin/sleep 0.01",
 		"bin/work":  `until grep -qs '^working: ' "$HOME/output"; do sleep 1; done; exit 3`,
 	})
+
 	out, err := run(t, dir, "bash", "-o", "pipefail", "-c", `hack/progress working timeout 60 work | tee "$HOME/output"`)
 	if err == nil || err.Error() != "exit status 3" || !strings.HasPrefix(out, "working\nworking: ") {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("got the error %v and the output %q, want exit status 3, the text and then a report", err, out)
 	}
 }

@@ -13,13 +13,15 @@ import (
 var setsAField = regexp.MustCompile(`kubectl [^|;\x60]*\b(annotate|label|patch) (--overwrite )?` +
 	`(ceph\w+|obc|objectbucketclaims?|storageclass|drivers\.csi\S*|volumereplication|configmap rook-\S*)\b.*`)
 
-// needsNoManager matches the commands that only remove a field or request a scan, and the confirmation that should not outlive a sync.
+// needsNoManager matches the commands whose effect need not survive a sync: those that remove a field or request a scan, and
+// the confirmation of cleanupPolicy, which should not survive one.
 var needsNoManager = regexp.MustCompile(`[\w\]]-($|[ "\x60])|%s-|:null}|[Rr]escan|cleanupPolicy`)
 
 // continued matches a line break after which a command, or the arguments of its format, go on.
 var continued = regexp.MustCompile(`(\\|["\x60],|\+)\n\s*`)
 
-// At each sync, a Flux Kustomization removes the fields of kubectl's own field managers.
+// At each sync, a Flux Kustomization removes the fields of kubectl's own field managers. So each command that the docs or a
+// message recommend for setting a field must name the plugin's field manager.
 func TestCommandsSurviveASync(t *testing.T) {
 	const root = "../../.."
 	found := 0
@@ -29,11 +31,12 @@ func TestCommandsSurviveASync(t *testing.T) {
 			if err != nil || !isAdvice || strings.Contains(path, "docs/development") {
 				return err
 			}
-			text, err := os.ReadFile(path)
 
+			text, err := os.ReadFile(path)
 			if !strings.Contains(string(text), "kubectl ") {
 				return err
 			}
+
 			joined := continued.ReplaceAllString(string(text), " ")
 			for _, command := range setsAField.FindAllString(joined, -1) {
 				found++

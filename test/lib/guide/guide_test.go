@@ -10,6 +10,7 @@ import (
 	"testing"
 )
 
+// parse finds the commands in code blocks, and skips prose, comments, output, and blocks that are marked as not run with a reason.
 func TestParse(t *testing.T) {
 	page := strings.ReplaceAll(`# Title
 kubectl in prose
@@ -45,8 +46,13 @@ helm without a reason
 '''
 `, "'''", "```")
 	want := []command{
-		{"Title", "a b"}, {"Next", "cat <<END"}, {"Next", "  indented"}, {"Next", "END"}, {"Next", "prompt"},
-		{"Next", "kubectl indented"}, {"Next", "helm without a reason"},
+		{heading: "Title", line: "a b"},
+		{heading: "Next", line: "cat <<END"},
+		{heading: "Next", line: "  indented"},
+		{heading: "Next", line: "END"},
+		{heading: "Next", line: "prompt"},
+		{heading: "Next", line: "kubectl indented"},
+		{heading: "Next", line: "helm without a reason"},
 	}
 	if got := parse(page); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -62,35 +68,45 @@ func TestCommandsAreRun(t *testing.T) {
 			calls.WriteString(line)
 		}
 	}
+
+	// Each page is a constant in guide.go.
 	pages := regexp.MustCompile(`(\w+) +Page = "(.*)"`).FindAllStringSubmatch(sources(t, "guide.go"), -1)
 	if len(pages) == 0 {
 		t.Fatal("guide.go declares no pages")
 	}
+
 	for _, page := range pages {
-		all, run := parse(Page(page[2]).read(t)), map[string]bool{}
-		call := regexp.MustCompile(`\bguide\.` + page[1] + `\.(Command|Section)\(t, ("(?:[^"\\]|\\.)*"|` + "`[^`]*`" + `)[,)]`)
+		constant, path := page[1], page[2]
+		all := parse(Page(path).read(t))
+
+		// A test selects commands with guide.PAGE.Command(t, "text") or guide.PAGE.Section(t, "heading").
+		run := map[string]bool{}
+		call := regexp.MustCompile(`\bguide\.` + constant + `\.(Command|Section)\(t, ("(?:[^"\\]|\\.)*"|` + "`[^`]*`" + `)[,)]`)
 		for _, m := range call.FindAllStringSubmatch(calls.String(), -1) {
-			key, _ := strconv.Unquote(m[2])
+			source, method, argument := m[0], m[1], m[2]
+			key, _ := strconv.Unquote(argument)
 			found := containing(all, key)
-			if m[1] == "Section" {
+			if method == "Section" {
 				found = under(all, key)
 			}
 			if len(found) == 0 {
-				t.Errorf("docs/%s has no command for %s", page[2], m[0])
+				t.Errorf("docs/%s has no command for %s", path, source)
 			}
 			for _, c := range found {
 				run[c.line] = true
 			}
 		}
+
 		for _, c := range all {
 			if !run[c.line] {
 				t.Errorf("docs/%s, %q: no test runs this command. Select it with guide.%s, or put <!-- not run: REASON --> before its block:\n%s",
-					page[2], c.heading, page[1], c.line)
+					path, c.heading, constant, c.line)
 			}
 		}
 	}
 }
 
+// sources returns the concatenated content of the files that match a pattern.
 func sources(t *testing.T, pattern string) string {
 	t.Helper()
 	files, _ := filepath.Glob(pattern)
