@@ -20,6 +20,7 @@ spec:
     # docs:end kms
 `
 
+// writeExamples changes to a temporary directory with three example files.
 func writeExamples(t *testing.T) {
 	t.Helper()
 	t.Chdir(t.TempDir())
@@ -30,6 +31,7 @@ func writeExamples(t *testing.T) {
 	}
 }
 
+// marked encloses text in the markers that declare it a copy of the sources.
 func marked(sources, text string) string {
 	return startPrefix + sources + startSuffix + text + endMarker
 }
@@ -73,10 +75,10 @@ func TestBrokenMarkersAreRefused(t *testing.T) {
 	writeExamples(t)
 	unended := startPrefix + "pool.yaml" + startSuffix + "a paragraph\n"
 	for name, c := range map[string]struct{ page, want string }{
-		"the rest of the page is not overwritten":       {unended, "is not enclosed"},
-		"the text before the next example is preserved": {unended + marked("pool.yaml", ""), "is not enclosed"},
-		"a missing file is named":                       {marked("gone.yaml", ""), "gone.yaml"},
-		"a missing excerpt is named":                    {marked("cluster.yaml:gone", ""), "docs:start gone"},
+		"the rest of the page is not overwritten":       {page: unended, want: "is not enclosed"},
+		"the text before the next example is preserved": {page: unended + marked("pool.yaml", ""), want: "is not enclosed"},
+		"a missing file is named":                       {page: marked("gone.yaml", ""), want: "gone.yaml"},
+		"a missing excerpt is named":                    {page: marked("cluster.yaml:gone", ""), want: "docs:start gone"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := fillPage(c.page)

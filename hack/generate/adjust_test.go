@@ -16,6 +16,7 @@ func parse(t *testing.T, text string) node {
 	return n
 }
 
+// The descriptions inside embedded Kubernetes types are dropped. Our own stay, also that of a field named "description".
 func TestDropKubernetesDescriptions(t *testing.T) {
 	got := parse(t, `
 properties:
@@ -25,7 +26,9 @@ properties:
   limits: {additionalProperties: {properties: {claims: {description: drop}, limits: {}, requests: {}}}}
   words: {properties: {description: {type: string, description: keep}}}
 `)
+
 	dropKubernetesDescriptions(got)
+
 	want := parse(t, `
 properties:
   ours: {description: keep, properties: {inner: {description: keep}}}
@@ -39,6 +42,7 @@ properties:
 	}
 }
 
+// rulesOf gives a Markdown table row for each CEL rule: the field's path, and the escaped message or else the rule itself.
 func TestRulesOf(t *testing.T) {
 	got := rulesOf("", parse(t, `
 x-kubernetes-validations: [{rule: a}]

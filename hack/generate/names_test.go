@@ -21,6 +21,7 @@ func TestGeneratedNamesAreCurrent(t *testing.T) {
 }
 
 func TestIncompleteConditionIsRefused(t *testing.T) {
+	// The keys are the last line of a condition's comment. The values are a part of the error, or empty if the line is valid.
 	for markers, want := range map[string]string{
 		"+on=CephCluster +polarity=healthy +cluster=degrades": "",
 		"no markers":                "ends with markers",
@@ -34,11 +35,15 @@ func TestIncompleteConditionIsRefused(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "c.go"), []byte(source), 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		conditions, err := declarations(dir, "c.go")
 		if err == nil {
 			err = checkMarkers(conditions, nil)
 		}
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+
+		wrongOutcome := (err == nil) != (want == "")
+		wrongMessage := err != nil && !strings.Contains(err.Error(), want)
+		if wrongOutcome || wrongMessage {
 			t.Errorf("%s: error %v, want %q", markers, err, want)
 		}
 	}

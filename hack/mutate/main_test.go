@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
+// subject is the package to mutate. MayWipe has four guards, and Elsewhere is outside the scope.
 const subject = `package disk
 
 import "strconv"
@@ -28,7 +29,8 @@ func MayWipe(blank, mounted Bit, size string) bool {
 func Elsewhere(a, b bool) bool { return a && b }
 `
 
-// The subtest "dependent" fails when it runs alone, which must not count as a kill.
+// subjectTest covers the guards mounted and blank, but not the two on n. The subtest "dependent"
+// fails when it runs alone, which must not count as a kill.
 const subjectTest = `package disk
 
 import "testing"
@@ -58,11 +60,18 @@ func TestSurvivorsAreReported(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	const scope = "# comment\n. :MayWipe\n"
 	var out strings.Builder
-	if err := run(t.Context(), &out, "# comment\n. :MayWipe\n", nil); err == nil || !strings.Contains(err.Error(), "below 95 %") {
-		t.Errorf("error: %v", err)
+	if err := run(t.Context(), &out, scope, nil); err == nil || !strings.Contains(err.Error(), "below 95 %") {
+		t.Errorf("the error is %v, want it to say that the score is below 95 %%", err)
 	}
-	want := score(".", 2, 4) + "    disk.go:12:16: n == 0 is always false\n    disk.go:15:24: n < 100 is always true\n" + score("total", 2, 4)
+
+	const killed, guards = 2, 4
+	want := score(".", killed, guards) +
+		"    disk.go:12:16: n == 0 is always false\n" +
+		"    disk.go:15:24: n < 100 is always true\n" +
+		score("total", killed, guards)
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -11,6 +11,7 @@ import (
 )
 
 // TestQualifyResumes runs hack/qualify, which writes the results that this command records, on two make targets.
+// The steps build on each other. Target a runs the command in $A, so a step can make it fail, and target b always passes.
 func TestQualifyResumes(t *testing.T) {
 	needs.Program(t, "git")
 
@@ -34,53 +35,129 @@ func TestQualifyResumes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	const (
-		commit = "git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m test && "
-		gate   = "hack/qualify gotestsum gate"
-		other  = "CASTELLAN_LAB_CEPH_IMAGE=ceph:v19 "
+		commit     = "git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m test && "
+		gate       = "hack/qualify gotestsum gate"
+		otherImage = "CASTELLAN_LAB_CEPH_IMAGE=ceph:v19 "
 	)
 	env := []string{"PATH=" + os.Getenv("PATH"), "CASTELLAN_LAB_STATE=" + filepath.Join(t.TempDir(), "state")}
-	known := 1 // lines of the results file
+	linesRead := 1 // of the results file, which begins with a header
 	for _, step := range []struct {
-		name, command, added, prints string
-		fails                        bool
+		name, command string
+		// wantAdded lists the results that the step appends to the results file.
+		wantAdded   string
+		wantOutput  string
+		wantFailure bool
 	}{
-		{"a failure", "git init -q && git add . && " + commit + "A=false " + gate, "make/a fail, make/b pass", "1 passed, 1 failed", true},
-		{"only the failure is repeated", gate, "make/a pass", "make/a (EARLIER FAILURES: 1)", false},
-		{"earlier commits on request", commit + "SINCE=HEAD^ " + gate, "", "2 passed, 0 failed", false},
-		{"a new commit starts over", gate, "make/a pass, make/b pass", "2 passed, 0 failed", false},
-		{"other images start over", other + "A=false SINCE=HEAD^ " + gate, "make/a fail, make/b pass", "+images-", true},
-		{"their failure is not one of the lab's own", gate, "", "2 passed, 0 failed", false},
-		{"they are resumed", other + gate, "make/a pass", "ceph:v19", false},
-		{"unless their tag has moved", other + "DIGEST=2 " + gate, "make/a pass, make/b pass", "2 passed, 0 failed", false},
-		{"a failure after a pass", "RERUN=1 A=false " + gate, "make/a fail, make/b pass", "1 passed, 1 failed", true},
-		{"the run is killed", `A="kill -9 $$" exec ` + gate, "", "", true},
-		{"and resumed", gate, "make/a interrupted, make/a pass", "2 passed, 0 failed", false},
-		{"an edit during the run", `RERUN=1 A="touch new" ` + gate, "make/a pass", "the checkout has changed", true},
-		{"an unknown shard", "hack/qualify gotestsum 9", "", "9 is neither a suite", true},
-		{"a test in no suite", "hack/qualify --check", "", "< e2e/TestUnlisted", true},
+		{
+			name:        "a failure",
+			command:     "git init -q && git add . && " + commit + "A=false " + gate,
+			wantAdded:   "make/a fail, make/b pass",
+			wantOutput:  "1 passed, 1 failed",
+			wantFailure: true,
+		},
+		{
+			name:       "only the failure is repeated",
+			command:    gate,
+			wantAdded:  "make/a pass",
+			wantOutput: "make/a (EARLIER FAILURES: 1)",
+		},
+		{
+			name:       "earlier commits on request",
+			command:    commit + "SINCE=HEAD^ " + gate,
+			wantOutput: "2 passed, 0 failed",
+		},
+		{
+			name:       "a new commit starts over",
+			command:    gate,
+			wantAdded:  "make/a pass, make/b pass",
+			wantOutput: "2 passed, 0 failed",
+		},
+		{
+			name:        "other images start over",
+			command:     otherImage + "A=false SINCE=HEAD^ " + gate,
+			wantAdded:   "make/a fail, make/b pass",
+			wantOutput:  "+images-",
+			wantFailure: true,
+		},
+		{
+			name:       "their failure is not one of the lab's own",
+			command:    gate,
+			wantOutput: "2 passed, 0 failed",
+		},
+		{
+			name:       "they are resumed",
+			command:    otherImage + gate,
+			wantAdded:  "make/a pass",
+			wantOutput: "ceph:v19",
+		},
+		{
+			name:       "unless their tag has moved",
+			command:    otherImage + "DIGEST=2 " + gate,
+			wantAdded:  "make/a pass, make/b pass",
+			wantOutput: "2 passed, 0 failed",
+		},
+		{
+			name:        "a failure after a pass",
+			command:     "RERUN=1 A=false " + gate,
+			wantAdded:   "make/a fail, make/b pass",
+			wantOutput:  "1 passed, 1 failed",
+			wantFailure: true,
+		},
+		{
+			name:        "the run is killed",
+			command:     `A="kill -9 $$" exec ` + gate,
+			wantFailure: true,
+		},
+		{
+			name:       "and resumed",
+			command:    gate,
+			wantAdded:  "make/a interrupted, make/a pass",
+			wantOutput: "2 passed, 0 failed",
+		},
+		{
+			name:        "an edit during the run",
+			command:     `RERUN=1 A="touch new" ` + gate,
+			wantAdded:   "make/a pass",
+			wantOutput:  "the checkout has changed",
+			wantFailure: true,
+		},
+		{
+			name:        "an unknown shard",
+			command:     "hack/qualify gotestsum 9",
+			wantOutput:  "9 is neither a suite",
+			wantFailure: true,
+		},
+		{
+			name:        "a test in no suite",
+			command:     "hack/qualify --check",
+			wantOutput:  "< e2e/TestUnlisted",
+			wantFailure: true,
+		},
 	} {
 		cmd := exec.CommandContext(t.Context(), "bash", "-c", step.command)
 		cmd.Env = env
 		out, err := cmd.CombinedOutput()
-		if (err != nil) != step.fails || !strings.Contains(string(out), step.prints) {
-			t.Fatalf("%s: error %v, want failure=%t and %q in:\n%s", step.name, err, step.fails, step.prints, out)
+		if (err != nil) != step.wantFailure || !strings.Contains(string(out), step.wantOutput) {
+			t.Fatalf("%s: error %v, want failure=%t and %q in:\n%s", step.name, err, step.wantFailure, step.wantOutput, out)
 		}
+
 		text, err := os.ReadFile("qualify/results.tsv")
 		if err != nil {
 			t.Fatal(err)
 		}
 		var added []string
-		for _, line := range strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")[known:] {
+		for _, line := range strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")[linesRead:] {
 			r, err := parse(line)
 			if err != nil {
 				t.Fatal(err)
 			}
 			added = append(added, r.test+" "+r.outcome)
 		}
-		known += len(added)
-		if got := strings.Join(added, ", "); got != step.added {
-			t.Fatalf("%s: recorded %q, want %q", step.name, got, step.added)
+		linesRead += len(added)
+		if got := strings.Join(added, ", "); got != step.wantAdded {
+			t.Fatalf("%s: recorded %q, want %q", step.name, got, step.wantAdded)
 		}
 	}
 }
