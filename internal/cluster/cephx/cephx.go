@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// TypeOf infers a key's type from its encoded length. It returns "" for an empty or unknown key.
+// TypeOf infers a key's type from its length in base64; see identity.NewKey. It returns "" for an empty or unknown key.
 func TypeOf(key ceph.Secret) cephv1.CephxKeyType {
 	switch len(key.Reveal()) {
 	case 40:
@@ -43,7 +43,8 @@ func Created(key ceph.Secret) time.Time {
 	return time.Unix(int64(binary.LittleEndian.Uint32(raw[typeSize:])), 0)
 }
 
-// FirstStatus returns current, or the status of generation 1 if key is the first to be reported.
+// FirstStatus returns the status of a key that has not been rotated. That is current, unless current is still empty and
+// the key exists: the key is then reported as generation 1.
 func FirstStatus(current cephv1.CephxStatus, key ceph.Secret, cephVersion string) cephv1.CephxStatus {
 	if current.KeyGeneration > 0 || key.IsZero() {
 		return current
@@ -51,13 +52,13 @@ func FirstStatus(current cephv1.CephxStatus, key ceph.Secret, cephVersion string
 	return cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: cephVersion, KeyType: TypeOf(key)}
 }
 
-// Enabled reports whether the policy allows rotation.
+// Enabled reports whether spec.keyRotationPolicy allows key rotation.
 func Enabled(spec cephv1.CephxConfig) bool {
 	return spec.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy
 }
 
-// ClientRotationWanted reports whether a client's key, which may be empty, is of an older generation
-// or another type than the spec asks for.
+// ClientRotationWanted reports whether a client's key must be rotated, because the spec asks for a newer generation or
+// for another key type. key may be empty.
 func ClientRotationWanted(cl *cephv1.CephCluster, spec cephv1.CephxConfig, current cephv1.CephxStatus, key ceph.Secret) bool {
 	if spec.RotationWanted(current) {
 		return true
@@ -68,7 +69,8 @@ func ClientRotationWanted(cl *cephv1.CephCluster, spec cephv1.CephxConfig, curre
 	return Enabled(spec) && Selectable(cl) && otherType
 }
 
-// DaemonKeyType returns the type of new daemon keys, or "" to keep Ceph's default.
+// DaemonKeyType returns the type of new daemon keys, or "" to keep Ceph's default. If rotation is enabled and the spec
+// names no type, it is aes256k, unless allowedCiphers forbids that.
 func DaemonKeyType(spec cephv1.ClusterCephxConfig) cephv1.CephxKeyType {
 	if spec.Daemon.KeyType == "" && Enabled(spec.Daemon) && Permitted(spec, cephv1.CephxKeyTypeAES256K) {
 		return cephv1.CephxKeyTypeAES256K
@@ -76,8 +78,8 @@ func DaemonKeyType(spec cephv1.ClusterCephxConfig) cephv1.CephxKeyType {
 	return spec.Daemon.KeyType
 }
 
-// Selectable reports whether the accepted version and every running daemon know key types. Until
-// then, keys must be requested without a type.
+// Selectable reports whether a type can be selected for a new key. Both the Ceph version in status.version and every
+// running daemon must support aes256k. Until then, keys must be requested without a type.
 func Selectable(cl *cephv1.CephCluster) bool {
 	if cl.Status.CephVersion == nil {
 		return false

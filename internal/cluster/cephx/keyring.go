@@ -26,10 +26,10 @@ import (
 
 // User is a cephx user that a daemon or a client needs.
 type User struct {
-	// Entity as Ceph names it: mgr.a, client.crash.
+	// Entity is the user's name in Ceph, such as mgr.a or client.crash.
 	Entity string
 	Caps   auth.Caps
-	// Secret that holds the key.
+	// Secret names the Secret that holds the key. If it is "", Plan builds no Secret.
 	Secret string
 	// KeyOnly keeps userID and userKey in the Secret instead of a keyring file, as
 	// CSI drivers read them.
@@ -38,8 +38,8 @@ type User struct {
 	KeyType string
 }
 
-// Plan compares Ceph's users with the desired ones. Ceph generates the keys, so a Secret is built
-// only once its user exists.
+// Plan returns the Secrets to apply and the Ceph commands that turn the existing users, have, into the desired users.
+// Ceph generates the keys, so a Secret is built only once its user exists.
 func Plan(cluster podspec.Cluster, have []auth.Entity, users []User) (apply []kit.Object, do []kit.Action) {
 	byName := map[string]auth.Entity{}
 	for _, e := range have {

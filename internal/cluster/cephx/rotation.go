@@ -10,13 +10,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// RotationRecord exists from the first rotation on, and makes the operator compare all keyring Secrets
-// with Ceph.
+// RotationRecord is the ConfigMap that stores a cluster's Rotation. It is created by the first rotation. While it exists,
+// the operator compares all keyring Secrets with the keys in Ceph.
 const RotationRecord = record.InConfigMap[Rotation]("rook-ceph-cephx-rotation")
 
-// Rotation is the state of the latest key rotation. It holds no key.
+// Rotation is the state of the latest key rotation. It holds fingerprints, and never a key.
+//
+// During a rotation, an entity has two keys in Ceph: its current key, and a pending key that will replace it. A daemon
+// gets the pending key only after the operator has verified it by logging in.
 type Rotation struct {
-	// Generation is that of the new daemon keys, and CephVersion the version that creates them.
+	// Generation is the generation of the new daemon keys, and CephVersion the Ceph version that creates them.
 	Generation  uint32 `json:"generation,omitempty"`
 	CephVersion string `json:"cephVersion,omitempty"`
 	// Retired holds every key that existed when the rotation began. Replacing exactly those makes
@@ -24,7 +27,7 @@ type Rotation struct {
 	Retired Fingerprints `json:"retired,omitempty"`
 	// Verified holds the new keys with which the operator has logged in.
 	Verified Fingerprints `json:"verified,omitempty"`
-	// Remaining counts the unfinished keys. Its changes tell other controllers to update their status.
+	// Remaining counts the keys whose rotation has not finished. Its changes tell other controllers to update their status.
 	Remaining int `json:"remaining,omitempty"`
 	// WithMons is true if the rotation includes the key of the mons. They restart when MonKeyring,
 	// the version of their Secret, changes.
@@ -61,7 +64,7 @@ func (f Fingerprints) With(keys ...ceph.Secret) Fingerprints {
 	return slices.Compact(f)
 }
 
-// Key returns the key that a daemon must start with: the pending one, once it is verified.
+// Key returns the key that a daemon must start with: the pending key if that is verified, and otherwise the current key.
 func (r Rotation) Key(e auth.Entity) ceph.Secret {
 	if r.Verified.Has(e.PendingKey) {
 		return e.PendingKey
@@ -69,16 +72,18 @@ func (r Rotation) Key(e auth.Entity) ceph.Secret {
 	return e.Key
 }
 
-// doneFor reports whether an entity has only one key, and that key is not retired.
+// doneFor reports whether an entity's rotation has finished: it has no pending key, and its current key is not retired.
 func (r Rotation) doneFor(e auth.Entity) bool { return e.PendingKey.IsZero() && !r.Retired.Has(e.Key) }
 
 // Keys is what a controller of daemons needs to take part in a rotation. It delivers each key in a
 // Secret and restarts the daemon when the key changes.
 type Keys struct {
-	// Entities have the Key of Rotation.Key. They are shared and must not be modified.
+	// Entities are Ceph's users, each with the result of Rotation.Key in its field Key. They are shared between
+	// reconciles and must not be modified.
 	Entities []auth.Entity
 	Rotation Rotation
-	// First is the generation of new keys in a cluster without a Rotation, or 0.
+	// First is the generation in the CephCluster's status.cephx.mgr, or 0. Keys that have no status yet start at that
+	// generation, even if the cluster has no Rotation.
 	First uint32
 }
 
@@ -91,6 +96,7 @@ func (k Keys) Status(current cephv1.CephxStatus, cephVersion string, names ...st
 		generation = max(generation, k.First)
 	}
 
+	// The status moves to a newer generation only when every named entity has finished its rotation.
 	rotated := generation > current.KeyGeneration
 	for _, entity := range k.Entities {
 		if slices.Contains(names, entity.Name) {
