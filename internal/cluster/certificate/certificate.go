@@ -33,7 +33,7 @@ type Source struct {
 	Field  string
 	Secret kit.Key
 	PEM    []byte
-	// Bundle means that PEM has CAs to trust, and not a server's chain.
+	// Bundle is true if PEM holds CAs to trust, and false if it holds a server's certificate chain.
 	Bundle bool
 }
 
@@ -64,8 +64,8 @@ func (s Source) decisive() *x509.Certificate {
 	return slices.MinFunc(all, byExpiry)
 }
 
-// Plan returns a plan with names.ConditionCertificateExpiring, which is absent unless it applies. Its Next is the
-// time until the condition changes, or zero if it never does.
+// Plan returns a plan with the condition names.ConditionCertificateExpiring. The condition is absent unless a certificate
+// has expired or is about to. The plan's Next requeues for when the condition changes, and is zero if it never does.
 func Plan(now time.Time, sources ...Source) kit.Plan {
 	var plan kit.Plan
 	var problems, secrets []string
@@ -77,18 +77,18 @@ func Plan(now time.Time, sources ...Source) kit.Plan {
 		}
 
 		// Each requeue is a second late, because a certificate is still valid at NotAfter.
-		left := cert.NotAfter.Sub(now)
-		warning := min(cert.NotAfter.Sub(cert.NotBefore)/warningDivisor, maxWarning)
+		timeLeft := cert.NotAfter.Sub(now)
+		warningPeriod := min(cert.NotAfter.Sub(cert.NotBefore)/warningDivisor, maxWarning)
 		verb := "expires"
 		switch {
-		case left < 0:
+		case timeLeft < 0:
 			verb = "expired"
 			reason = ReasonExpired
-		case left <= warning:
-			plan = kit.Join(plan, kit.Plan{Next: left + time.Second})
+		case timeLeft <= warningPeriod:
+			plan = kit.Join(plan, kit.Plan{Next: timeLeft + time.Second})
 		default:
-			// A date that is centuries away would overflow the delay.
-			plan = kit.Join(plan, kit.Plan{Next: min(left-warning, maxWarning) + time.Second})
+			// The warning period has not begun. The delay is capped, because a date that is centuries away would overflow it.
+			plan = kit.Join(plan, kit.Plan{Next: min(timeLeft-warningPeriod, maxWarning) + time.Second})
 			continue
 		}
 

@@ -16,6 +16,13 @@ const day = 24 * time.Hour
 
 var issued = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
+// Values for the parameter isCA of issue.
+const (
+	leaf      = false
+	authority = true
+)
+
+// issue returns a self-signed certificate in PEM that is valid for lifetime, starting at the time issued.
 func issue(t *testing.T, lifetime time.Duration, isCA bool) []byte {
 	t.Helper()
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
@@ -28,32 +35,46 @@ func issue(t *testing.T, lifetime time.Duration, isCA bool) []byte {
 }
 
 func TestConditionFollowsTheDates(t *testing.T) {
-	short, long, ca := issue(t, 200*time.Second, false), issue(t, 365*day, false), issue(t, 3650*day, true)
+	short := issue(t, 200*time.Second, leaf)
+	long := issue(t, 365*day, leaf)
+	ca := issue(t, 3650*day, authority)
+
 	for name, c := range map[string]struct {
-		pem       []byte
-		age, next time.Duration
-		reason    string
+		pem []byte
+		// age is the time since the certificates were issued.
+		age         time.Duration
+		wantRequeue time.Duration
+		// wantReason is "" if the condition must be absent.
+		wantReason string
 	}{
-		"a short lifetime that is due for renewal":  {short, 150 * time.Second, 31 * time.Second, ""},
-		"the last tenth of a short lifetime":        {short, 181 * time.Second, 20 * time.Second, ReasonExpiresSoon},
-		"expired":                                   {short, 201 * time.Second, 0, ReasonExpired},
-		"15 days left of a year":                    {long, 350 * day, day + time.Second, ""},
-		"13 days left of a year":                    {long, 352 * day, 13*day + time.Second, ReasonExpiresSoon},
-		"a valid CA does not hide an expired leaf":  {slices.Concat(short, ca), day, 0, ReasonExpired},
-		"an expired intermediate breaks the chain":  {slices.Concat(long, issue(t, day, true)), 2 * day, 0, ReasonExpired},
-		"content without a certificate has no date": {[]byte("broken"), day, 0, ""},
+		"a short lifetime that is due for renewal": {pem: short, age: 150 * time.Second, wantRequeue: 31 * time.Second},
+		"the last tenth of a short lifetime": {
+			pem:         short,
+			age:         181 * time.Second,
+			wantRequeue: 20 * time.Second,
+			wantReason:  ReasonExpiresSoon,
+		},
+		"expired":                                   {pem: short, age: 201 * time.Second, wantReason: ReasonExpired},
+		"15 days left of a year":                    {pem: long, age: 350 * day, wantRequeue: day + time.Second},
+		"13 days left of a year":                    {pem: long, age: 352 * day, wantRequeue: 13*day + time.Second, wantReason: ReasonExpiresSoon},
+		"a valid CA does not hide an expired leaf":  {pem: slices.Concat(short, ca), age: day, wantReason: ReasonExpired},
+		"an expired intermediate breaks the chain":  {pem: slices.Concat(long, issue(t, day, authority)), age: 2 * day, wantReason: ReasonExpired},
+		"content without a certificate has no date": {pem: []byte("broken"), age: day},
 	} {
-		p := Plan(issued.Add(c.age), Source{PEM: c.pem})
-		if got := p.Conditions[0]; got.Reason != c.reason || (got.Status == "") != (c.reason == "") || p.Next != c.next {
-			t.Errorf("%s: condition %+v and requeue after %v, want the reason %q and %v", name, got, p.Next, c.reason, c.next)
+		plan := Plan(issued.Add(c.age), Source{PEM: c.pem})
+
+		got := plan.Conditions[0]
+		absent := got.Status == ""
+		if got.Reason != c.wantReason || absent != (c.wantReason == "") || plan.Next != c.wantRequeue {
+			t.Errorf("%s: condition %+v and requeue after %v, want the reason %q and %v", name, got, plan.Next, c.wantReason, c.wantRequeue)
 		}
 	}
 }
 
 func TestExpiredCertificateOutranksOneThatExpiresSoon(t *testing.T) {
 	got := Plan(issued.Add(99*day),
-		Source{Field: "spec.a", Secret: kit.Key{Namespace: "ns", Name: "a"}, PEM: issue(t, day, false)},
-		Source{Field: "spec.b", Secret: kit.Key{Namespace: "ns", Name: "b"}, PEM: issue(t, 100*day, true)},
+		Source{Field: "spec.a", Secret: kit.Key{Namespace: "ns", Name: "a"}, PEM: issue(t, day, leaf)},
+		Source{Field: "spec.b", Secret: kit.Key{Namespace: "ns", Name: "b"}, PEM: issue(t, 100*day, authority)},
 	).Conditions[0]
 
 	const want = "spec.a: the certificate in Secret ns/a expired on 2026-01-02T00:00:00Z; " +
@@ -64,7 +85,7 @@ func TestExpiredCertificateOutranksOneThatExpiresSoon(t *testing.T) {
 }
 
 func TestExpiredCAInABundleIsNoProblem(t *testing.T) {
-	bundle := Source{PEM: slices.Concat(issue(t, day, true), issue(t, 3650*day, true)), Bundle: true}
+	bundle := Source{PEM: slices.Concat(issue(t, day, authority), issue(t, 3650*day, authority)), Bundle: true}
 	if bundle.Expired(issued.Add(2 * day)) {
 		t.Error("the bundle has expired, want it to last as long as its newest CA")
 	}
