@@ -14,6 +14,7 @@ import (
 
 // Values of names.StopAnnotation.
 const (
+	// Stop stops the cluster once no volume is attached. Force does not wait for that.
 	Stop  = "true"
 	Force = "force"
 )
@@ -51,10 +52,10 @@ const (
 	Starting Phase = "starting"
 )
 
-// State is the content of names.StopStateAnnotation.
+// State is the content of names.StopStateAnnotation, such as "stopping 2026-01-02T15:04:05Z".
 type State struct {
 	Phase Phase
-	// Since is zero if it is invalid.
+	// Since is when the phase began. It is zero if the annotation has no valid time.
 	Since time.Time
 }
 
@@ -71,8 +72,8 @@ func (s State) String() string { return string(s.Phase) + " " + s.Since.UTC().Fo
 // ReasonStopped is the reason of Paused.
 const ReasonStopped = "ClusterStopped"
 
-// Paused returns the wait of everything that needs a cluster which is stopping, stopped or starting, or nil.
-// cl may be nil.
+// Paused returns the wait for a controller that needs the cluster while the cluster is stopping, stopped or starting.
+// It returns nil if the cluster is running or external, or if cl is nil.
 func Paused(cl *cephv1.CephCluster) *kit.Wait {
 	if cl == nil || StateOf(cl).Phase == Running || cl.Spec.IsExternal() {
 		return nil
@@ -99,6 +100,7 @@ func Nodes(cl *cephv1.CephCluster) []string { return listedNodes(cl, names.NodeM
 // GoneNodes returns the sorted names of the nodes whose machines the user has declared to be off for good.
 func GoneNodes(cl *cephv1.CephCluster) []string { return listedNodes(cl, names.GoneNodesAnnotation) }
 
+// listedNodes returns the distinct names, sorted, in an annotation that separates them by commas or spaces.
 func listedNodes(cl *cephv1.CephCluster, annotation string) []string {
 	nodes := strings.Fields(strings.ReplaceAll(cl.Annotations[annotation], ",", " "))
 	slices.Sort(nodes)
