@@ -19,6 +19,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
+// The files csi*.go take over the CSI drivers of the former operators. There are two cases:
+//
+//   - Rook runs the pods itself, without a Driver resource. This is called a Plugin here. csi.go finds plugins,
+//     csiconvert.go converts them to Drivers, csiconfig.go merges their config.json, and csitakeover.go finds out
+//     whether their pods may be replaced.
+//   - ceph-csi-operator runs the pods from a Driver. csikeep.go edits that Driver so that the pods keep their settings.
+
 // Plugin is a CSI driver whose pods Rook runs itself, without a Driver. That is the default until
 // Rook 1.17, and an option until 1.19.
 type Plugin struct {
@@ -31,9 +38,11 @@ type Plugin struct {
 	CSIDriver  *storagev1.CSIDriver
 }
 
-// nodeApp names the DaemonSet, its label "app", and the driver's container in both workloads.
+// nodeApp returns the name of a plugin's DaemonSet, such as "csi-rbdplugin". That is also the label "app" of its pods,
+// and the name of the driver's container in both workloads.
 func nodeApp(t csiv1.DriverType) string { return "csi-" + string(t) + "plugin" }
 
+// controllerApp returns the name of a plugin's Deployment, which is also the label "app" of its pods.
 func controllerApp(t csiv1.DriverType) string { return nodeApp(t) + "-provisioner" }
 
 // Plugins is what Rook runs for CSI in its operator's namespace.
@@ -43,7 +52,8 @@ type Plugins struct {
 	config *corev1.ConfigMap
 }
 
-// ReadPlugins returns the plugins of which a workload exists. live must not be a cache.
+// ReadPlugins returns Rook's plugins in a namespace. A plugin counts if its DaemonSet or its Deployment exists. live must
+// not be a cache.
 func ReadPlugins(ctx context.Context, live client.Reader, namespace string) (Plugins, error) {
 	config, err := kube.Lookup[corev1.ConfigMap](ctx, live, kit.Key{Namespace: namespace, Name: PluginConfigMap})
 	if err != nil || config == nil {
@@ -63,7 +73,7 @@ func ReadPlugins(ctx context.Context, live client.Reader, namespace string) (Plu
 	return plugins, nil
 }
 
-// readPlugin returns a plugin without a name if there is none.
+// readPlugin reads the plugin of one type. The result has no Name if Rook runs no such plugin.
 func readPlugin(ctx context.Context, live client.Reader, namespace string, kind csiv1.DriverType) (Plugin, error) {
 	plugin := Plugin{Namespace: namespace, Type: kind}
 
@@ -92,8 +102,8 @@ func readPlugin(ctx context.Context, live client.Reader, namespace string, kind 
 	return plugin, err
 }
 
-// driverOf returns the driver name of one of Rook's pods, or "". The manifests of ceph-csi itself use the
-// same workload names, but another ConfigMap.
+// driverOf returns the name of the CSI driver that a pod runs, or "" if the pod is not Rook's. The manifests of ceph-csi
+// itself use the same workload names, so Rook's pods are recognized by the ConfigMap that they mount.
 func driverOf(pod corev1.PodSpec, t csiv1.DriverType) string {
 	if !mountsConfigMap(pod, PluginConfigMap) {
 		return ""
@@ -111,7 +121,7 @@ func mountsConfigMap(pod corev1.PodSpec, name string) bool {
 	})
 }
 
-// containerOf returns the zero value if the pod has no such container.
+// containerOf returns the pod's container with a name, or the zero value. An empty Name therefore means "no such container".
 func containerOf(pod corev1.PodSpec, name string) corev1.Container {
 	for _, c := range pod.Containers {
 		if c.Name == name {
@@ -131,11 +141,12 @@ func flagOf(c corev1.Container, name string) string {
 	return ""
 }
 
-// csiAccount is repeated in the chart rook-ceph, in templates/_rook.tpl.
+// csiAccount matches the names of Rook's ServiceAccounts for CSI. The chart rook-ceph has the same pattern, in
+// templates/_rook.tpl.
 var csiAccount = regexp.MustCompile(`^rook-csi-(rbd|cephfs|nfs)-(plugin|provisioner)-sa$|(rbd|cephfs|nfs|nvmeof)-(ctrl|node)plugin-sa$`)
 
-// IsCSIAccount reports whether a ServiceAccount is named like those in the operator's chart until Rook 1.19.
-// Castellan's chart keeps them while they are used.
+// IsCSIAccount reports whether a ServiceAccount has the name of one that Rook's operator chart created for CSI until
+// Rook 1.19. Castellan's chart keeps those ServiceAccounts while they are used.
 func IsCSIAccount(name string) bool { return csiAccount.MatchString(name) }
 
 // IsCSISetting reports whether a key is one of the operator settings from which Rook built its plugins or

@@ -13,18 +13,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// ceph-csi finds its clusters in a config.json, which is a list with one record for each clusterID. Rook's plugins read
+// that file from PluginConfigMap, and Drivers read it from the ConfigMap ceph-csi-config. This file keeps the two equal
+// during a takeover.
+
 const (
 	// PluginConfigMap holds the config.json of Rook's plugins. It is never deleted, so that a rollback finds it.
 	PluginConfigMap = "rook-ceph-csi-config"
 	pluginConfigKey = "csi-cluster-config-json"
-	// takenOver is the value of a key in PluginConfigMap that names a plugin. The value says that the plugin's records
-	// are in ceph-csi-config, and that its CSIDriver may go to a Driver. hack/prepare-rollback reads it too.
+	// takenOver is stored in PluginConfigMap under the name of a plugin. It says that the plugin's records are in
+	// ceph-csi-config, and that a Driver may take over its CSIDriver object. hack/prepare-rollback reads it too.
 	takenOver = "taken over by a Driver"
 )
 
-// Records merges the records of Rook's config.json into text, the Drivers' config.json. While a plugin exists, Rook's
-// records prevail, except for the cluster IDs in ours, which belong to ClientProfiles.
-func (ps Plugins) Records(text string, ours []string) (string, error) {
+// Records returns text, the Drivers' config.json, with the records of Rook's config.json merged in. While a plugin exists,
+// Rook's record wins for each clusterID, except for those in profileIDs, whose records come from ClientProfiles.
+func (ps Plugins) Records(text string, profileIDs []string) (string, error) {
 	if len(ps.List) == 0 {
 		return text, nil
 	}
@@ -39,16 +43,17 @@ func (ps Plugins) Records(text string, ours []string) (string, error) {
 	}
 
 	for _, id := range rookFile.IDs() {
-		if !slices.Contains(ours, id) {
+		if !slices.Contains(profileIDs, id) {
 			file.SetRaw(rookFile.Raw(id))
 		}
 	}
 	return file.String(), nil
 }
 
-// FollowMons returns text, a config.json, with the current mons in the records that no ClientProfile owns but
-// that name a CephCluster's namespace. Rook keeps those up to date.
-func FollowMons(text string, ours []string, connections []csiv1.CephConnection) (string, error) {
+// FollowMons returns text, a config.json, with current mon addresses in the records that were imported from Rook, which
+// used to keep them up to date. Such a record is not in profileIDs, the clusterIDs of ClientProfiles, and its field
+// "namespace" names a CephCluster's namespace, which is also the name of that cluster's CephConnection.
+func FollowMons(text string, profileIDs []string, connections []csiv1.CephConnection) (string, error) {
 	file, err := clusterconfig.Parse(text)
 	if err != nil {
 		return "", err
@@ -60,7 +65,7 @@ func FollowMons(text string, ours []string, connections []csiv1.CephConnection) 
 	}
 
 	for _, id := range file.IDs() {
-		if slices.Contains(ours, id) {
+		if slices.Contains(profileIDs, id) {
 			continue
 		}
 
@@ -83,8 +88,8 @@ func FollowMons(text string, ours []string, connections []csiv1.CephConnection) 
 	return file.String(), nil
 }
 
-// Publish returns the action, if one is needed, that gives Rook's pods the config.json in text. imported
-// says that the Drivers have that file already, which allows the takeover.
+// Publish returns the action that writes text to Rook's config.json, or none if nothing would change. imported says that
+// the Drivers' config.json is already equal to text. Publish then also marks each plugin as takenOver.
 func (ps Plugins) Publish(text string, imported bool) []kit.Action {
 	if len(ps.List) == 0 {
 		return nil
@@ -105,12 +110,13 @@ func (ps Plugins) Publish(text string, imported bool) []kit.Action {
 	return []kit.Action{kit.Edit("", ps.config, func(cm *corev1.ConfigMap) { cm.Data = data })}
 }
 
+// imported reports whether Publish has marked a driver's plugin as takenOver.
 func (ps Plugins) imported(driver string) bool {
 	return ps.config != nil && ps.config.Data[driver] == takenOver
 }
 
-// EditedRecord reports whether the record of a CephCluster's namespace was given a RADOS namespace or subvolume
-// group by hand. The cluster's ClientProfile has neither.
+// EditedRecord reports whether someone has added a RADOS namespace or subvolume group by hand to Rook's record for the
+// CephCluster in a namespace. The cluster's ClientProfile, which replaces that record, has neither.
 func (ps Plugins) EditedRecord(namespace string) bool {
 	text, _ := ps.Records("", nil) // Blockers reports a file that cannot be read
 	file, _ := clusterconfig.Parse(text)

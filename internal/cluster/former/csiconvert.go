@@ -24,10 +24,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
+// This file converts a Plugin to a Driver, by reading the settings back from the plugin's pod templates.
+
 const (
 	// ChartImageSet is the ConfigMap with the CSI images of the chart rook-ceph.
 	ChartImageSet = "rook-csi-operator-image-set-configmap"
-	// keptImageSet has the plugins' images if ChartImageSet does not.
+	// keptImageSet is the ConfigMap that is created for the images that the plugins run, if ChartImageSet has other ones.
 	keptImageSet = "rook-csi-images"
 
 	kmsConfigMap     = "rook-ceph-csi-kms-config"
@@ -43,11 +45,11 @@ func (ps Plugins) Successors(ctx context.Context, live client.Reader) ([]kit.Obj
 	}
 
 	namespace := ps.config.Namespace
-	var chartImages, peers corev1.ConfigMap
+	var chartImages, peerMappings corev1.ConfigMap
 	if _, err := kube.Get(ctx, live, kit.Key{Namespace: namespace, Name: ChartImageSet}, &chartImages); err != nil {
 		return nil, err
 	}
-	if _, err := kube.Get(ctx, live, kit.Key{Namespace: namespace, Name: mappingConfigMap}, &peers); err != nil {
+	if _, err := kube.Get(ctx, live, kit.Key{Namespace: namespace, Name: mappingConfigMap}, &peerMappings); err != nil {
 		return nil, err
 	}
 
@@ -62,7 +64,7 @@ func (ps Plugins) Successors(ctx context.Context, live client.Reader) ([]kit.Obj
 		objects = append(objects, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: imageSet}, Data: images})
 	}
 
-	if mappings := convertMappings(peers.Data[mappingKey]); len(mappings) > 0 {
+	if mappings := convertMappings(peerMappings.Data[mappingKey]); len(mappings) > 0 {
 		objects = append(objects, &csiv1.ClientProfileMapping{
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: mappingConfigMap},
 			Spec:       csiv1.ClientProfileMappingSpec{Mappings: mappings},
@@ -77,9 +79,10 @@ func (ps Plugins) Successors(ctx context.Context, live client.Reader) ([]kit.Obj
 	return objects, nil
 }
 
-// convertMappings converts a cluster-mapping.json whose keys are the peer's IDs. Drivers use a pair in both directions.
+// convertMappings converts Rook's cluster-mapping.json, which maps a mirroring peer's cluster and pool IDs to the local
+// ones. One entry for each pair is enough, because Drivers apply it in both directions.
 func convertMappings(text string) []csiv1.MappingsSpec {
-	records, _ := clusterconfig.ParseMappings(text) // the plugins could not use it either
+	records, _ := clusterconfig.ParseMappings(text) // an invalid file was of no use to the plugins either
 	var mappings []csiv1.MappingsSpec
 	for _, record := range records {
 		var pools []csiv1.BlockPoolIDPair
@@ -96,11 +99,12 @@ func convertMappings(text string) []csiv1.MappingsSpec {
 	return mappings
 }
 
-// Images returns the plugins' images, by the keys of an image set. Rook gives all plugins the same.
+// Images returns the images that the plugins run, under the keys of an image set. One map is enough, because Rook gives
+// all plugins the same images.
 func (ps Plugins) Images() map[string]string {
 	images := map[string]string{}
 	for _, plugin := range ps.List {
-		keys := map[string]string{
+		keyByContainer := map[string]string{
 			nodeApp(plugin.Type): layout.ImagePlugin,
 			"driver-registrar":   layout.ImageRegistrar,
 			"csi-provisioner":    layout.ImageProvisioner,
@@ -110,7 +114,7 @@ func (ps Plugins) Images() map[string]string {
 			"csi-addons":         layout.ImageAddons,
 		}
 		for _, c := range slices.Concat(plugin.controllerPod().Spec.Containers, plugin.nodePod().Spec.Containers) {
-			if key := keys[c.Name]; key != "" {
+			if key := keyByContainer[c.Name]; key != "" {
 				images[key] = c.Image
 			}
 		}
@@ -132,15 +136,18 @@ func (p Plugin) controllerPod() corev1.PodTemplateSpec {
 	return p.Controller.Spec.Template
 }
 
-// WritesLogFiles reports whether the plugin also logs to its nodes. Its Driver does not: rotating the files needs
-// the operator's image, which every node would have to pull while it has no plugin.
+// WritesLogFiles reports whether the plugin also writes log files on its nodes. The Driver that replaces it will not:
+// rotating the files needs the operator's image, which each node would have to pull between the end of its old pod and
+// the start of the new one.
 func (p Plugin) WritesLogFiles() bool {
 	return flagOf(containerOf(p.nodePod().Spec, p.driverContainer()), "--log_file") != ""
 }
 
-// Driver returns the Driver with the plugin's settings, without an image set, and why it cannot run, if so.
-// The settings come from the workloads: the operator's ConfigMap lacks the defaults of its release, and
-// the migration overwrites it.
+// Driver returns a Driver with the plugin's settings, but without an image set. The error says why that Driver could not
+// run; the Driver is returned even then.
+//
+// The settings come from the workloads, and not from the operator's ConfigMap. That ConfigMap lacks the defaults of Rook's
+// release, and the migration overwrites it.
 func (p Plugin) Driver() (*csiv1.Driver, error) {
 	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}, Spec: p.driverSpec()}
 	built, err := layout.Build(layout.Input{Name: p.Name, Namespace: p.Namespace, Spec: layout.Merge(driver.Spec, nil), Images: layout.BuiltInImages()})
@@ -148,7 +155,8 @@ func (p Plugin) Driver() (*csiv1.Driver, error) {
 		return driver, err
 	}
 
-	// What the fields above do not reproduce is added as volumes and extra arguments.
+	// built holds the workloads that the Driver's regular fields lead to. Whatever the plugin's pods have beyond those is
+	// added to the Driver as extra volumes and arguments.
 	node := built.DaemonSet.Spec.Template.Spec
 	if built.AddonsDaemonSet != nil {
 		node.Containers = append(node.Containers, built.AddonsDaemonSet.Spec.Template.Spec.Containers...)
@@ -165,6 +173,7 @@ func (p Plugin) Driver() (*csiv1.Driver, error) {
 // driverContainer returns the name of ceph-csi's container, which is the same in node and controller pods.
 func (p Plugin) driverContainer() string { return nodeApp(p.Type) }
 
+// driverSpec returns the Driver fields that correspond to the flags and containers of the plugin's pods.
 func (p Plugin) driverSpec() csiv1.DriverSpec {
 	node := p.nodePod().Spec
 	controller := p.controllerPod().Spec
@@ -204,8 +213,10 @@ func (p Plugin) driverSpec() csiv1.DriverSpec {
 	return spec
 }
 
-// snapshotPolicy returns the policy of the snapshotter's container c. Before version 8.2, the snapshotter rejects the
-// feature gate for group snapshots. It has a flag for them instead, which missingArgs keeps.
+// snapshotPolicy returns the policy that matches the snapshotter's container c, which is zero if there is none.
+//
+// Only the feature gate leads to the policy for group snapshots. A snapshotter before version 8.2 would reject that gate.
+// It enables group snapshots with a flag instead, which missingArgs carries over.
 func snapshotPolicy(c corev1.Container) csiv1.SnapshotPolicyType {
 	switch {
 	case c.Name == "":
@@ -262,7 +273,8 @@ func (p Plugin) controllerSpec() *csiv1.ControllerPluginSpec {
 	return spec
 }
 
-// podSpec keeps the ServiceAccount, because Vault roles and SecurityContextConstraints name it.
+// podSpec returns the settings that node and controller pods have in common. role is "plugin" or "provisioner", as in the
+// names of Rook's ServiceAccounts. The ServiceAccount is kept, because Vault roles and SecurityContextConstraints name it.
 func (p Plugin) podSpec(pod corev1.PodTemplateSpec, role string) csiv1.PodCommonSpec {
 	spec := csiv1.PodCommonSpec{
 		ServiceAccountName: new(cmp.Or(pod.Spec.ServiceAccountName, fmt.Sprintf("rook-csi-%s-%s-sa", p.Type, role))),
@@ -281,7 +293,8 @@ func (p Plugin) podSpec(pod corev1.PodTemplateSpec, role string) csiv1.PodCommon
 	return spec
 }
 
-// missingVolumes returns the mounts of the driver's container in old that built lacks, or has from another host path.
+// missingVolumes returns the volumes that the driver's container mounts in old, the plugin's pod, and that are absent or
+// have another host path in built, the Driver's pod. The log directory is left out; see WritesLogFiles.
 func (p Plugin) missingVolumes(old, built corev1.PodSpec) []csiv1.VolumeSpec {
 	plugin := containerOf(old, p.driverContainer())
 	builtPlugin := containerOf(built, plugin.Name)
@@ -297,8 +310,8 @@ func (p Plugin) missingVolumes(old, built corev1.PodSpec) []csiv1.VolumeSpec {
 			continue
 		}
 
-		// A Driver's volume has one mount, and replaces the built-in volume of the same name.
-		// Reuse that name to override a volume. Otherwise the name must be unique.
+		// An extra volume of a Driver has exactly one mount, and replaces the built-in volume of the same name. So a volume
+		// takes the name of the built-in one at its mount path, if there is one. Otherwise it needs a name that is not in use.
 		repeated := slices.ContainsFunc(missing, func(v csiv1.VolumeSpec) bool { return v.Volume.Name == volume.Name })
 		if builtVolume.Name != "" {
 			volume.Name = builtVolume.Name
@@ -312,14 +325,15 @@ func (p Plugin) missingVolumes(old, built corev1.PodSpec) []csiv1.VolumeSpec {
 	return missing
 }
 
-// missingArgs returns, by container, the arguments of old for which a Driver has no field.
+// missingArgs returns, by container, the arguments of old that built lacks and that are still needed. old is the former
+// operator's pod, and built is the Driver's.
 func missingArgs(old, built corev1.PodSpec) map[string][]string {
 	missing := map[string][]string{}
-	for _, ours := range built.Containers {
-		theirs := containerOf(old, ours.Name)
-		for _, arg := range theirs.Args {
-			if !slices.Contains(ours.Args, arg) && stillNeeded(arg, theirs.Image, ours) {
-				missing[ours.Name] = append(missing[ours.Name], arg)
+	for _, builtContainer := range built.Containers {
+		oldContainer := containerOf(old, builtContainer.Name)
+		for _, arg := range oldContainer.Args {
+			if !slices.Contains(builtContainer.Args, arg) && stillNeeded(arg, oldContainer.Image, builtContainer) {
+				missing[builtContainer.Name] = append(missing[builtContainer.Name], arg)
 			}
 		}
 	}
@@ -328,24 +342,29 @@ func missingArgs(old, built corev1.PodSpec) map[string][]string {
 
 var beforeVersion5 = regexp.MustCompile(`:v[0-4]\.`)
 
-// stillNeeded reports whether an old argument would change how the container ours behaves with an image.
-func stillNeeded(arg, image string, ours corev1.Container) bool {
+// stillNeeded reports whether an argument of an old container must be carried over to built, the container that replaces
+// it. image is that of the old container.
+func stillNeeded(arg, image string, built corev1.Container) bool {
 	name, value, _ := strings.Cut(arg, "=")
 	switch name {
 	case "--v": // the sidecars have a level of their own, which is 0 without the flag
-		return value != cmp.Or(flagOf(ours, name), "0")
+		return value != cmp.Or(flagOf(built, name), "0")
 	case "--log_file", "--logtostderr", "--alsologtostderr": // see WritesLogFiles
 		return false
 	case "--forcecephkernelclient", "--domainlabels", "--clustername", "--enable-fencing": // a Driver has fields for these
 		return false
-	case "--feature-gates": // newer sidecars reject gates that have become the default
+	case "--feature-gates":
+		// Newer sidecars reject a gate that has become the default, so only gates that are still optional are kept.
 		optIn := value == "HonorPVReclaimPolicy=true" && beforeVersion5.MatchString(image)
 		return optIn || value == "CrossNamespaceVolumeDataSource=true"
 	}
+
+	// Any other flag is kept unless the Driver sets it itself, or it refers to a $(VARIABLE) of the old container.
 	usesOldEnvironment := strings.Contains(value, "$(")
-	return flagOf(ours, name) == "" && !usesOldEnvironment
+	return flagOf(built, name) == "" && !usesOldEnvironment
 }
 
+// mountAt returns the container's mount at dir, or the zero value.
 func mountAt(c corev1.Container, dir string) corev1.VolumeMount {
 	for _, m := range c.VolumeMounts {
 		if path.Clean(m.MountPath) == path.Clean(dir) {
@@ -355,6 +374,7 @@ func mountAt(c corev1.Container, dir string) corev1.VolumeMount {
 	return corev1.VolumeMount{}
 }
 
+// volumeOf returns the pod's volume with a name, or the zero value.
 func volumeOf(pod corev1.PodSpec, name string) corev1.Volume {
 	for _, v := range pod.Volumes {
 		if v.Name == name {
@@ -379,12 +399,14 @@ func resourcesOf(pod corev1.PodSpec, container string) *corev1.ResourceRequireme
 	return &resources
 }
 
-// numberOf and secondsOf return 0, a Driver's default, for a missing flag. With an invalid one the container would not start.
+// numberOf returns the value of a numeric flag. A missing flag gives 0, which selects the Driver's default. Parse errors
+// are ignored, because the container would not have started with an invalid value.
 func numberOf(c corev1.Container, flag string) int {
 	n, _ := strconv.Atoi(flagOf(c, flag))
 	return n
 }
 
+// secondsOf is numberOf for a flag that holds a duration.
 func secondsOf(c corev1.Container, flag string) int {
 	d, _ := time.ParseDuration(flagOf(c, flag))
 	return int(d.Seconds())

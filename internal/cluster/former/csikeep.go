@@ -21,24 +21,30 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file prepares the adoption of a Driver that ceph-csi-operator has run. That operator ignores some fields of a
+// Driver, and which ones depends on its release. Castellan applies them, so adopting the Driver as it is could change
+// the pods. Keep therefore edits the Driver until it describes the pods that are running.
+
 // Running is a Driver with the workloads that run it.
 type Running struct {
 	Driver *csiv1.Driver
-	// Defaults are those of the OperatorConfig, and Images the result of layout.Overlay.
+	// Defaults are the Driver defaults in the OperatorConfig, or nil.
 	Defaults *csiv1.DriverSpec
-	Images   layout.Images
-	// Defaults, Controller and Node may be nil.
+	// Images are the images that the Driver would run: the result of layout.Overlay for its image sets.
+	Images layout.Images
+	// Controller and Node are nil if they do not exist.
 	Controller *appsv1.Deployment
 	Node       *appsv1.DaemonSet
 }
 
-// Kept is a Driver that describes what its pods do.
+// Kept is the result of Running.Keep: a Driver whose spec describes the running pods.
 type Kept struct {
 	// Driver is the original object if Edits is empty.
 	Driver *csiv1.Driver
 	// Edits describes the changed fields: "controllerPlugin.hostNetwork: false".
 	Edits []string
-	// ImageSet is the ConfigMap that Driver now names, or nil if its images have the running versions anyway.
+	// ImageSet is a new ConfigMap with the running images, which Driver refers to. It is nil if the original Driver
+	// already has those versions.
 	ImageSet *corev1.ConfigMap
 }
 
@@ -46,15 +52,17 @@ type Kept struct {
 // adopted driver. No file of the user describes it.
 func IsKeptImageSet(name string) bool { return strings.HasPrefix(name, keptImageSet) }
 
-// Keep returns the Driver with which the workloads of ceph-csi-operator go on doing what they do. That operator ignores
-// some fields, which differ between its releases, so the pods decide: a field is taken from them if that brings the
-// desired workloads closer to them. Keep changes nothing once the workloads are adopted.
+// Keep returns the Driver, edited so that its pods keep the settings that they have under ceph-csi-operator. A field is
+// changed only if that brings the desired workloads closer to the running ones. Keep changes nothing once the workloads
+// are adopted.
 func (r Running) Keep() Kept {
 	kept := Kept{Driver: r.Driver}
 	kind, err := layout.TypeOf(r.Driver.Name)
 	if err != nil || !r.awaitsAdoption() {
 		return kept
 	}
+
+	// Plugin's methods read the settings back from pod templates, which works for these workloads too.
 	pods := Plugin{Name: r.Driver.Name, Namespace: r.Driver.Namespace, Type: kind, Controller: r.Controller, Node: r.Node}
 
 	spec := r.Driver.Spec.DeepCopy()
@@ -71,9 +79,9 @@ func (r Running) Keep() Kept {
 		spec.ImageSet = &corev1.LocalObjectReference{Name: kept.ImageSet.Name}
 	}
 
-	// A flag goes into containerExtraArgs only if no field gives it, so those come last.
-	r.approach(spec, pods.observedSpec())
-	r.approach(spec, r.withFormerArgs(*spec))
+	// The regular fields come first. containerExtraArgs then gets only the flags that no regular field produces.
+	r.reduceDistance(spec, pods.observedSpec())
+	r.reduceDistance(spec, r.withFormerArgs(*spec))
 
 	for _, field := range specFields(reflect.TypeFor[csiv1.DriverSpec](), specField{}) {
 		if value := field.of(spec).Interface(); !equality.Semantic.DeepEqual(value, field.of(original).Interface()) {
@@ -88,20 +96,21 @@ func (r Running) Keep() Kept {
 	return kept
 }
 
-// awaitsAdoption reports whether a former operator has built both workloads from this Driver. Paused workloads are not
-// adopted, so every later edit of their Driver would be undone.
+// awaitsAdoption reports whether a former operator has built both workloads from this Driver, and Castellan is about to
+// adopt them. It is false if both have the do-not-reconcile label. Those are not adopted, so Keep would run again and
+// again, and undo each later edit of their Driver.
 func (r Running) awaitsAdoption() bool {
 	if r.Controller == nil || r.Node == nil {
 		return false
 	}
-	foreign := func(obj metav1.Object) bool {
+	builtByFormerOperator := func(obj metav1.Object) bool {
 		return obj.GetAnnotations()[names.AppliedHashAnnotation] == "" && metav1.IsControlledBy(obj, r.Driver)
 	}
 	paused := kube.Skipped(r.Controller) && kube.Skipped(r.Node)
-	return foreign(r.Controller) && foreign(r.Node) && !paused
+	return builtByFormerOperator(r.Controller) && builtByFormerOperator(r.Node) && !paused
 }
 
-// keptImages returns an image set with the running images, or nil if the Driver's differ at most in their registry.
+// keptImages returns an image set with the running images, or nil if they differ from r.Images at most in their registry.
 func (r Running) keptImages(pods Plugin) *corev1.ConfigMap {
 	images := maps.Clone(r.Images)
 	for key, image := range (Plugins{List: []Plugin{pods}}).Images() {
@@ -119,6 +128,7 @@ func (r Running) keptImages(pods Plugin) *corev1.ConfigMap {
 	}}
 }
 
+// build returns the workloads that Castellan would create for spec.
 func (r Running) build(spec csiv1.DriverSpec) (*layout.Objects, error) {
 	return layout.Build(layout.Input{
 		Name: r.Driver.Name, Namespace: r.Driver.Namespace, Spec: layout.Merge(spec, r.Defaults), Images: r.Images,
@@ -139,21 +149,21 @@ func (r Running) distance(spec csiv1.DriverSpec) (int, error) {
 	if recreates(want.Deployment) != recreates(r.Controller) {
 		distance++
 	}
-	waits := func(d *appsv1.DaemonSet) bool {
+	updatesOnDelete := func(d *appsv1.DaemonSet) bool {
 		return d.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType
 	}
-	if waits(want.DaemonSet) != waits(r.Node) {
+	if updatesOnDelete(want.DaemonSet) != updatesOnDelete(r.Node) {
 		distance++
 	}
 	return distance, nil
 }
 
-// approach changes each field of spec if that reduces the distance. It first tries to unset the field, so that the
-// Driver gets as few values as possible, and then the field's value in observed.
-func (r Running) approach(spec *csiv1.DriverSpec, observed csiv1.DriverSpec) {
+// reduceDistance goes through the fields of spec, and changes each one in place if that reduces the distance. It first
+// tries to unset the field, so that the Driver gets as few values as possible, and then the field's value in observed.
+func (r Running) reduceDistance(spec *csiv1.DriverSpec, observed csiv1.DriverSpec) {
 	best, _ := r.distance(*spec) // Keep has built the original, and no step accepts an invalid spec
 	for _, field := range specFields(reflect.TypeFor[csiv1.DriverSpec](), specField{}) {
-		// The chart may replace the accounts, and Keep has decided on the images.
+		// Two settings are not taken from the pods: the chart may replace the ServiceAccounts, and Keep has chosen the images.
 		if strings.HasSuffix(field.path, ".serviceAccountName") || field.path == "imageSet" {
 			continue
 		}
@@ -174,8 +184,10 @@ func (r Running) approach(spec *csiv1.DriverSpec, observed csiv1.DriverSpec) {
 	}
 }
 
-// alternatives returns the values to try for a field, given what the pods say. Where they say nothing, an empty value
-// overrides a default. That does not work for lists and maps, because an empty one is not stored.
+// alternatives returns the values to try for a field: unset, and then the value that was observed in the pods.
+//
+// If the pods lack the setting, unsetting the field may not be enough, because the OperatorConfig's default then applies.
+// An explicit empty value overrides that default. Lists and maps have no such value, because an empty one is not stored.
 func alternatives(observed reflect.Value) []reflect.Value {
 	list := []reflect.Value{reflect.Zero(observed.Type())}
 	switch observed.Interface().(type) {
@@ -193,7 +205,9 @@ func alternatives(observed reflect.Value) []reflect.Value {
 
 // specField is a field of a DriverSpec that layout.Merge takes as a whole.
 type specField struct {
-	path  string
+	// path is the field's JSON path, such as "controllerPlugin.hostNetwork".
+	path string
+	// index is the argument for reflect.Value.FieldByIndex.
 	index []int
 }
 
@@ -202,7 +216,8 @@ func (f specField) of(spec *csiv1.DriverSpec) reflect.Value {
 	return reflect.ValueOf(spec).Elem().FieldByIndex(f.index)
 }
 
-// specFields returns the fields of the struct t, which is at parent.
+// specFields returns the fields of the struct type t, which is at parent within a DriverSpec. It descends into structs
+// and into nodePlugin and controllerPlugin, but into no other pointer.
 func specFields(t reflect.Type, parent specField) (list []specField) {
 	for i := range t.NumField() {
 		field := t.Field(i)
@@ -220,7 +235,8 @@ func specFields(t reflect.Type, parent specField) (list []specField) {
 	return list
 }
 
-// observedSpec is driverSpec with the settings that only ceph-csi-operator has, and with a value wherever one can say "none".
+// observedSpec returns the spec that the pods of ceph-csi-operator show. It adds to driverSpec the settings that Rook's
+// plugins do not have. A topology or affinity that the pods lack becomes an explicit empty value, which overrides a default.
 func (p Plugin) observedSpec() csiv1.DriverSpec {
 	spec := p.driverSpec()
 	plugin := containerOf(p.nodePod().Spec, p.driverContainer())
@@ -239,14 +255,15 @@ func (p Plugin) observedSpec() csiv1.DriverSpec {
 	return spec
 }
 
-// withFormerArgs returns spec with the containerExtraArgs that the pods have, and their flags that no field gives.
+// withFormerArgs returns a copy of spec whose containerExtraArgs match the running pods. Configured arguments that the pods
+// lack are dropped, and arguments of the pods that no field produces are added.
 func (r Running) withFormerArgs(spec csiv1.DriverSpec) csiv1.DriverSpec {
 	merged := layout.Merge(spec, r.Defaults)
-	built, _ := r.build(spec) // approach leaves a valid spec
+	built, _ := r.build(spec) // reduceDistance leaves a valid spec
 
-	extraArgs := func(given map[string][]string, live, want corev1.PodSpec) map[string][]string {
+	extraArgs := func(configured map[string][]string, live, want corev1.PodSpec) map[string][]string {
 		all := missingArgs(live, want)
-		for name, args := range given {
+		for name, args := range configured {
 			container := containerOf(live, name)
 			ignored := func(arg string) bool { return container.Name != "" && !slices.Contains(container.Args, arg) }
 			args = slices.DeleteFunc(args, ignored)

@@ -23,8 +23,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Takeover is what is left of the Plugin that a Driver replaces. Its fields are in the order of the steps. The
-// Driver's pods may start only afterwards, because they use the same sockets on each node.
+// This file finds what must happen before a Driver's pods can replace those of a Plugin, and what makes that unsafe.
+
+// Takeover is the work that remains before a Driver can replace a Plugin. Its fields are in the order of the steps. The
+// Driver's pods may start only after the last step, because they use the same sockets on each node as the plugin's pods.
 type Takeover struct {
 	// Blockers are the reasons to leave the plugin running.
 	Blockers []Blocker
@@ -32,20 +34,22 @@ type Takeover struct {
 	Imported bool
 	// HasNodePlugin is true while Rook's DaemonSet exists.
 	HasNodePlugin bool
-	// Objects are to be deleted.
+	// Objects are the plugin's Service and workloads, in the order in which to delete them.
 	Objects []kit.Object
-	// NodePods and ControllerPods have to end.
+	// NodePods and ControllerPods are the plugin's pods that have not gone yet.
 	NodePods, ControllerPods []corev1.Pod
 }
 
-// Blocker is an object because of which a plugin's pods must not stop.
+// Blocker is a reason not to stop a plugin's pods. Problem and Hint refer to Object as "it".
 type Blocker struct {
 	Object        client.Object
 	Problem, Hint string
 }
 
-// ReadTakeover returns nil unless Rook has run a plugin of the Driver's name in its namespace. live must
-// not be a cache. If the Driver is running, only workloads count: a Rook that is started again creates them again.
+// ReadTakeover returns nil unless Rook has run a plugin of the Driver's name in its namespace. live must not be a cache.
+//
+// running says that the Driver has started its own pods. Leftover pods of the plugin are then no longer looked for. Its
+// workloads still are, because Rook creates them again if someone restarts it.
 func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key, running bool) (*Takeover, error) {
 	plugins, err := ReadPlugins(ctx, live, driver.Namespace)
 	if err != nil {
@@ -79,6 +83,7 @@ func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key, runni
 		return nil, err
 	}
 
+	// A pod that has no owner and is not being deleted will not end by itself.
 	for _, pod := range slices.Concat(takeover.NodePods, takeover.ControllerPods) {
 		if len(pod.OwnerReferences) == 0 && pod.DeletionTimestamp == nil {
 			takeover.Blockers = append(takeover.Blockers, Blocker{&pod, "it has outlived its workload", "delete it once no FUSE or nbd volume is mounted on its node"})
@@ -87,6 +92,7 @@ func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key, runni
 	return takeover, nil
 }
 
+// readPods sets NodePods and ControllerPods.
 func (t *Takeover) readPods(ctx context.Context, live client.Reader, driver kit.Key, kind csiv1.DriverType) (err error) {
 	t.NodePods, err = readPluginPods(ctx, live, driver, kind, nodeApp(kind))
 	if err != nil {
@@ -107,8 +113,8 @@ func (p Plugin) workloads() []kit.Object {
 	return list
 }
 
-// readObjects returns the plugin's objects in the order of their deletion. The workloads come last, because the
-// plugin is found by them.
+// readObjects returns the plugin's objects in the order of their deletion. The workloads come last, because ReadPlugins
+// no longer finds a plugin without them, and its Service would be left behind.
 func (p Plugin) readObjects(ctx context.Context, live client.Reader) ([]kit.Object, error) {
 	metrics, err := kube.Lookup[corev1.Service](ctx, live, kit.Key{Namespace: p.Namespace, Name: nodeApp(p.Type) + "-metrics"})
 	if err != nil {
@@ -151,7 +157,8 @@ func (ps Plugins) Blockers(ctx context.Context, live client.Reader, plugin Plugi
 	return all, nil
 }
 
-// findHolders finds the DaemonSets that own the network namespace of mounts, which Rook has until 1.15.
+// findHolders finds the DaemonSets of "holder" pods, which Rook has until 1.15. Mounts live in the network namespace of
+// those pods.
 func (p Plugin) findHolders(ctx context.Context, live client.Reader) ([]Blocker, error) {
 	list, err := kube.List(ctx, live, &appsv1.DaemonSetList{}, client.InNamespace(p.Namespace))
 	if err != nil {
@@ -167,8 +174,9 @@ func (p Plugin) findHolders(ctx context.Context, live client.Reader) ([]Blocker,
 	return found, nil
 }
 
-// findPodNetworks finds the node plugins of CSI_ENABLE_HOST_NETWORK=false. The kernel's clients stay in the network
-// namespace in which they were mounted. It reads the pods, which the remedy replaces one by one.
+// findPodNetworks finds node plugins that are not on the host network, as with CSI_ENABLE_HOST_NETWORK=false. A kernel
+// mount stays in the network namespace in which it was made, so it hangs once that pod is gone. The check reads the pods
+// and not their DaemonSet, because the remedy replaces the pods one by one.
 func (p Plugin) findPodNetworks(ctx context.Context, live client.Reader) ([]Blocker, error) {
 	pods, err := readPluginPods(ctx, live, kit.Key{Namespace: p.Namespace, Name: p.Name}, p.Type, nodeApp(p.Type))
 	if err != nil {
@@ -185,7 +193,8 @@ func (p Plugin) findPodNetworks(ctx context.Context, live client.Reader) ([]Bloc
 	return found, nil
 }
 
-// findPolicies finds the NetworkPolicies that name the old controller pods, unless one names the new ones.
+// findPolicies finds the NetworkPolicies that name the app label of the old controller pods, and so would not cover the
+// new ones. It finds none if any policy already names the new label.
 func (p Plugin) findPolicies(ctx context.Context, live client.Reader) ([]Blocker, error) {
 	list, err := kube.List(ctx, live, &networkingv1.NetworkPolicyList{}, client.InNamespace(p.Namespace))
 	if err != nil {
@@ -207,6 +216,7 @@ func (p Plugin) findPolicies(ctx context.Context, live client.Reader) ([]Blocker
 	return found, nil
 }
 
+// findMounts finds the mounts that would end with the node plugin; see UserspaceMounts.
 func (p Plugin) findMounts(ctx context.Context, live client.Reader) ([]Blocker, error) {
 	if p.Node == nil {
 		return nil, nil
@@ -257,7 +267,8 @@ func userspaceMounter(pv *corev1.PersistentVolume) string {
 	return ""
 }
 
-// findMounted returns which volumes are attached or, if the driver attaches nothing, may be used by a pod.
+// findMounted returns, by name, which volumes may be mounted. VolumeAttachments show that, unless the driver does not attach
+// its volumes. In that case it looks for pods that use them.
 func findMounted(ctx context.Context, live client.Reader, driver string, volumes map[string]*corev1.PersistentVolume) (map[string]bool, error) {
 	registered, err := kube.Lookup[storagev1.CSIDriver](ctx, live, kit.Key{Name: driver})
 	if err != nil {
@@ -292,9 +303,9 @@ func mayHavePod(ctx context.Context, live client.Reader, pv *corev1.PersistentVo
 	used := false
 	err := kube.Each(ctx, live, &corev1.PodList{}, func(pod *corev1.Pod) {
 		for _, v := range pod.Spec.Volumes {
-			named := v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim.Name
-			generated := v.Ephemeral != nil && pod.Name+"-"+v.Name == claim.Name
-			used = used || named || generated
+			namesPVC := v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim.Name
+			ownsEphemeralPVC := v.Ephemeral != nil && pod.Name+"-"+v.Name == claim.Name
+			used = used || namesPVC || ownsEphemeralPVC
 		}
 	}, client.InNamespace(claim.Namespace))
 	if apierrors.IsForbidden(err) {

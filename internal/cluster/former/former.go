@@ -49,7 +49,7 @@ type Operator struct {
 	Image   string
 	// Env holds the literal environment variables of its container.
 	Env map[string]string
-	// ServiceAccount is the name of the one that its pods use.
+	// ServiceAccount names the ServiceAccount of the operator's pods.
 	ServiceAccount string
 	// Running is false for a Deployment that has no pods and wants none, and for a pod that has ended.
 	Running bool
@@ -60,26 +60,26 @@ func (o Operator) String() string { return fmt.Sprintf("%s (%s)", o.Product, kit
 
 // Watches reports whether the operator manages any of the namespaces. An empty list means all.
 func (o Operator) Watches(namespaces []string) bool {
-	own := o.Object.GetNamespace()
-	if len(namespaces) == 0 || slices.Contains(namespaces, own) {
+	ownNamespace := o.Object.GetNamespace()
+	if len(namespaces) == 0 || slices.Contains(namespaces, ownNamespace) {
 		return true
 	}
 
 	if o.Product == Rook {
-		only, _ := strconv.ParseBool(o.Env["ROOK_CURRENT_NAMESPACE_ONLY"])
-		return !only
+		ownNamespaceOnly, _ := strconv.ParseBool(o.Env["ROOK_CURRENT_NAMESPACE_ONLY"])
+		return !ownNamespaceOnly
 	}
 
 	watched := strings.Fields(strings.ReplaceAll(o.Env["WATCH_NAMESPACE"], ",", " "))
-	return sets.New(watched...).HasAny(namespaces...) // without any, it watches only its own
+	return sets.New(watched...).HasAny(namespaces...) // with an empty list, ceph-csi-operator watches only its own namespace
 }
 
-// HasRights reports whether the operator runs in one of the namespaces, where it could use any
-// ServiceAccount, or whether its own ServiceAccount may update the CephClusters or Drivers in one. An operator
-// whose permissions may not be checked is assumed to have them.
+// HasRights reports whether the operator could change Ceph resources in any of the namespaces. That is so if it runs in one
+// of them, where it could use any ServiceAccount, or if RBAC lets its ServiceAccount update their CephClusters or Drivers.
+// If Castellan is forbidden to check that, the answer is true.
 func (o Operator) HasRights(ctx context.Context, writer client.Writer, namespaces []string) (bool, error) {
-	own := o.Object.GetNamespace()
-	if slices.Contains(namespaces, own) {
+	ownNamespace := o.Object.GetNamespace()
+	if slices.Contains(namespaces, ownNamespace) {
 		return true, nil
 	}
 
@@ -92,8 +92,8 @@ func (o Operator) HasRights(ctx context.Context, writer client.Writer, namespace
 
 	for _, namespace := range namespaces {
 		review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
-			User:               "system:serviceaccount:" + own + ":" + o.ServiceAccount,
-			Groups:             []string{"system:serviceaccounts", "system:serviceaccounts:" + own, "system:authenticated"},
+			User:               "system:serviceaccount:" + ownNamespace + ":" + o.ServiceAccount,
+			Groups:             []string{"system:serviceaccounts", "system:serviceaccounts:" + ownNamespace, "system:authenticated"},
 			ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: namespace, Verb: "update", Group: group, Resource: resource},
 		}}
 
@@ -149,6 +149,7 @@ func productOf(container corev1.Container, objectName string) Product {
 	isCastellan := strings.HasPrefix(argv, "castellan") || strings.HasPrefix(image, "castellan:") || strings.HasPrefix(image, "castellan@")
 	namedLikeCSI := slices.ContainsFunc(csiDeployments[:], func(name string) bool { return strings.HasPrefix(objectName, name) })
 
+	// Castellan is checked first, because it has Rook's arguments if it runs from Rook's manifest.
 	switch {
 	case isCastellan:
 		return ""
@@ -160,14 +161,17 @@ func productOf(container corev1.Container, objectName string) Product {
 	return ""
 }
 
-// Find returns the Deployments and then the pods of the former operators. live must not be a cache.
-// Deployments are searched in all namespaces or, if that is forbidden, in home. Pods, which outlive
-// a replaced or deleted Deployment, are searched in home and beside those Deployments, where allowed.
+// Find returns the Deployments and then the pods of the former operators. home is Castellan's own namespace. live must not
+// be a cache.
+//
+// Deployments are searched in all namespaces or, if that is forbidden, in home. Pods outlive a replaced or deleted
+// Deployment, so they are searched too, where allowed: in home, and in the namespaces of the Deployments found.
 func Find(ctx context.Context, live client.Reader, home string) ([]Operator, error) {
 	return FindIf(ctx, live, home, func(Operator) (bool, error) { return true, nil })
 }
 
-// FindIf is Find for the Deployments that genuine accepts, and the pods in their namespaces and in home.
+// FindIf is Find with a filter. A Deployment for which genuine returns false is left out, and does not cause its namespace
+// to be searched for pods.
 func FindIf(ctx context.Context, live client.Reader, home string, genuine func(Operator) (bool, error)) ([]Operator, error) {
 	var found []Operator
 	namespaces := sets.New(home)

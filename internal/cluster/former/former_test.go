@@ -7,32 +7,74 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
+// Each case is a Deployment with one container in the namespace "operators". The test checks which operator that is,
+// whether it runs, and whether it watches the namespace "storage".
 func TestIdentify(t *testing.T) {
-	for _, tt := range []struct {
-		name, container  string
-		replicas, pods   int32
-		want             Product
-		running, watches bool
+	for _, tc := range []struct {
+		deployment string
+		// container is a YAML mapping without its braces.
+		container string
+		// replicas is spec.replicas, and pods is status.replicas.
+		replicas, pods int32
+		// want is "" for a Deployment of no former operator.
+		want                     Product
+		wantRunning, wantWatches bool
 	}{
-		{RookDeployment, `args: [ceph, operator]`, 1, 0, Rook, true, true},
-		{RookDeployment, `args: [ceph, operator]`, 0, 1, Rook, true, true},
-		{RookDeployment, `command: [rook, ceph, operator]`, 0, 0, Rook, false, true},
-		{RookDeployment, `args: [ceph, operator], env: [{name: ROOK_CURRENT_NAMESPACE_ONLY, value: "true"}]`, 1, 1, Rook, true, false},
-		{RookDeployment, `command: [castellan], args: [operator]`, 1, 1, "", false, false},
-		{RookDeployment, `image: "registry:5000/castellan:v1", args: [ceph, operator]`, 1, 1, "", false, false},
-		{RookDeployment, `image: "castellan:5000/castellan/ceph:v1", args: [ceph, operator]`, 1, 1, Rook, true, true},
-		{"ceph-csi-controller-manager", `env: [{name: WATCH_NAMESPACE, value: "a,storage"}]`, 1, 1, CSI, true, true},
-		{"ceph-csi-operator-controller-manager", `image: manager`, 1, 1, CSI, true, false},
-		{"renamed", `image: "quay.io/cephcsi/ceph-csi-operator:v1", env: [{name: WATCH_NAMESPACE, value: a}]`, 1, 1, CSI, true, false},
-		{"csi-addons-controller-manager", `image: csiaddons`, 1, 1, "", false, false},
+		{
+			deployment: RookDeployment, container: `args: [ceph, operator]`,
+			replicas: 1, pods: 0, want: Rook, wantRunning: true, wantWatches: true,
+		},
+		{
+			deployment: RookDeployment, container: `args: [ceph, operator]`,
+			replicas: 0, pods: 1, want: Rook, wantRunning: true, wantWatches: true,
+		},
+		{
+			deployment: RookDeployment, container: `command: [rook, ceph, operator]`,
+			replicas: 0, pods: 0, want: Rook, wantWatches: true,
+		},
+		{
+			deployment: RookDeployment, container: `args: [ceph, operator], env: [{name: ROOK_CURRENT_NAMESPACE_ONLY, value: "true"}]`,
+			replicas: 1, pods: 1, want: Rook, wantRunning: true,
+		},
+
+		// Castellan is recognized by its command or by the name of its image, but not by the registry or the path.
+		{deployment: RookDeployment, container: `command: [castellan], args: [operator]`, replicas: 1, pods: 1},
+		{deployment: RookDeployment, container: `image: "registry:5000/castellan:v1", args: [ceph, operator]`, replicas: 1, pods: 1},
+		{
+			deployment: RookDeployment, container: `image: "castellan:5000/castellan/ceph:v1", args: [ceph, operator]`,
+			replicas: 1, pods: 1, want: Rook, wantRunning: true, wantWatches: true,
+		},
+
+		// ceph-csi-operator is recognized by the name of its Deployment or by its image.
+		{
+			deployment: "ceph-csi-controller-manager", container: `env: [{name: WATCH_NAMESPACE, value: "a,storage"}]`,
+			replicas: 1, pods: 1, want: CSI, wantRunning: true, wantWatches: true,
+		},
+		{
+			deployment: "ceph-csi-operator-controller-manager", container: `image: manager`,
+			replicas: 1, pods: 1, want: CSI, wantRunning: true,
+		},
+		{
+			deployment: "renamed", container: `image: "quay.io/cephcsi/ceph-csi-operator:v1", env: [{name: WATCH_NAMESPACE, value: a}]`,
+			replicas: 1, pods: 1, want: CSI, wantRunning: true,
+		},
+		{deployment: "csi-addons-controller-manager", container: `image: csiaddons`, replicas: 1, pods: 1},
 	} {
-		d := &appsv1.Deployment{}
-		d.Namespace, d.Name, d.Spec.Replicas, d.Status.Replicas = "operators", tt.name, &tt.replicas, tt.pods
-		if err := yaml.UnmarshalStrict([]byte("[{"+tt.container+"}]"), &d.Spec.Template.Spec.Containers); err != nil {
+		deployment := &appsv1.Deployment{}
+		deployment.Namespace = "operators"
+		deployment.Name = tc.deployment
+		deployment.Spec.Replicas = &tc.replicas
+		deployment.Status.Replicas = tc.pods
+		if err := yaml.UnmarshalStrict([]byte("[{"+tc.container+"}]"), &deployment.Spec.Template.Spec.Containers); err != nil {
 			t.Fatal(err)
 		}
-		if o, ok := Identify(d); o.Product != tt.want || o.Running != tt.running || ok && o.Watches([]string{"storage"}) != tt.watches {
-			t.Errorf("%+v: got %q, running %v", tt, o.Product, o.Running)
+
+		operator, found := Identify(deployment)
+		if operator.Product != tc.want || operator.Running != tc.wantRunning {
+			t.Errorf("%+v: got %q and running %t, want %q and %t", tc, operator.Product, operator.Running, tc.want, tc.wantRunning)
+		}
+		if found && operator.Watches([]string{"storage"}) != tc.wantWatches {
+			t.Errorf("%+v: Watches = %t, want %t", tc, !tc.wantWatches, tc.wantWatches)
 		}
 	}
 }

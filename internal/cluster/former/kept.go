@@ -13,7 +13,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// MustReplace returns why a pod template of Rook cannot be kept, or "".
+// This file recognizes peculiarities of the objects that Rook has left, which an adoption must either keep or replace.
+
+// MustReplace returns why a daemon's pod template, as Rook wrote it, cannot stay in use after the adoption, or "".
 func MustReplace(deployment *appsv1.Deployment) string {
 	pod := &deployment.Spec.Template.Spec
 	if HasMgrSidecar(deployment) {
@@ -45,8 +47,8 @@ func hasContainer(list []corev1.Container, name string) bool {
 	return slices.ContainsFunc(list, func(c corev1.Container) bool { return c.Name == name })
 }
 
-// HasImpliedStandbys reports whether Rook runs standbys that the spec does not ask for. Until 1.18 it ran one for
-// each rank, also without activeStandby. daemons are the Deployments of the filesystem.
+// HasImpliedStandbys reports whether Rook runs standby MDS daemons that the spec does not ask for. Until 1.18 it ran one
+// for each rank, even without activeStandby. daemons are the Deployments of the filesystem.
 func HasImpliedStandbys(spec *cephv1.MetadataServerSpec, daemons map[string]*appsv1.Deployment) bool {
 	if spec.ActiveStandby || spec.StandbyCount != nil {
 		return false
@@ -59,13 +61,13 @@ func HasImpliedStandbys(spec *cephv1.MetadataServerSpec, daemons map[string]*app
 	return false
 }
 
-// UserID returns the user in a Secret for ceph-csi. Until Rook 1.17, those of CephFS have only adminID and adminKey.
+// UserID returns the user in a Secret for ceph-csi. Until Rook 1.17, the Secrets for CephFS have only adminID and adminKey.
 func UserID(s *corev1.Secret) string {
 	return cmp.Or(string(s.Data["userID"]), string(s.Data["adminID"]))
 }
 
-// KeepAdminKeys repeats userID and userKey of want as adminID and adminKey, if live has those. ceph-csi 3.13 and
-// older mount no CephFS volume without them. live may be nil.
+// KeepAdminKeys copies userID and userKey of the desired Secret to its adminID and adminKey, if the live Secret has those
+// keys. ceph-csi 3.13 and older mount no CephFS volume without them. live may be nil.
 func KeepAdminKeys(want, live *corev1.Secret) {
 	if live == nil || len(live.Data["adminID"]) == 0 {
 		return
@@ -74,13 +76,15 @@ func KeepAdminKeys(want, live *corev1.Secret) {
 	want.Data["adminKey"] = want.Data["userKey"]
 }
 
-// IsEarlyBucketClass reports whether a class has the provisioner name of an installation from before Rook 1.3,
-// which no setting reveals. The namespace of its store tells which operator it is for.
+// IsEarlyBucketClass reports whether a StorageClass for buckets has the provisioner name without a prefix, as in an
+// installation from before Rook 1.3. No operator setting reveals such an installation. The parameter objectStoreNamespace
+// tells which operator the class is for.
 func IsEarlyBucketClass(class *storagev1.StorageClass) bool {
 	return class.Provisioner == names.BucketProvisioner && class.Parameters["objectStoreNamespace"] != ""
 }
 
-// RestrictedClaimKeys returns the keys of a claim's additionalConfig that needed no permission until Rook 1.16.
+// RestrictedClaimKeys returns the keys of a bucket claim's additionalConfig that the operator settings must now allow.
+// Until Rook 1.16, every claim could use them.
 func RestrictedClaimKeys() []string {
 	return []string{"bucketMaxObjects", "bucketMaxSize", "bucketPolicy", "bucketLifecycle"}
 }

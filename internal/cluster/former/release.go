@@ -20,7 +20,7 @@ import (
 // Release is the minor version of a Rook 1.x. Zero means unknown, as for a development build.
 type Release int
 
-// The releases that Castellan adopts.
+// Castellan adopts the clusters of Rook releases from Oldest to Newest.
 const (
 	Oldest Release = 14
 	Newest Release = 21
@@ -40,7 +40,7 @@ func parseRelease(version string) Release {
 	return Release(minor)
 }
 
-// ReleaseOf returns the release that wrote a daemon's Deployment. It is unknown once Castellan has.
+// ReleaseOf returns the Rook release that wrote a daemon's Deployment. It returns 0 once Castellan has adopted the Deployment.
 func ReleaseOf(d *appsv1.Deployment) Release {
 	if adopted(d) {
 		return 0
@@ -82,8 +82,9 @@ func CephRefusal(version string) string {
 	return fmt.Sprintf("Ceph %s is too old; have Rook upgrade it to %s or newer first", v, release.Minimum())
 }
 
-// Unadoptable returns why the cluster of a namespace must be left to Rook, or "". All its mons have to
-// agree, so that a leftover Deployment decides nothing. live must not be a cache.
+// Unadoptable returns why the cluster in a namespace must be left to Rook, or "". It judges the Rook and Ceph versions in the
+// labels of the mons' Deployments. One mon that is adoptable or adopted is enough, so that a leftover Deployment of an old
+// release cannot block the adoption. live must not be a cache.
 func Unadoptable(ctx context.Context, live client.Reader, namespace string) (string, error) {
 	mons, err := kube.List(ctx, live, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.MatchingLabels{"app": names.Mon.App()})
 	if err != nil {
@@ -101,7 +102,8 @@ func Unadoptable(ctx context.Context, live client.Reader, namespace string) (str
 	return refusal, nil
 }
 
-// WithImpliedSettings returns the operator settings, completed with what the release did without being told.
+// WithImpliedSettings returns a copy of the operator settings, plus those that preserve the behavior of the release where
+// today's default differs. A setting that is given wins.
 func (r Release) WithImpliedSettings(settings map[string]string) map[string]string {
 	all := map[string]string{}
 	if r.Before(20) {
