@@ -28,32 +28,33 @@ const (
 	SecretType = "kubernetes.io/rook"
 )
 
-// CleanupConfigMap exists while a cluster's data is being destroyed. It lists the hosts to clean from before the
-// first daemon is deleted until the CephCluster is gone, because the Deployments that name them go earlier.
+// CleanupConfigMap exists while a cluster's data is being destroyed, and lists the hosts to clean. The Deployments that name
+// those hosts are deleted first, so the list is saved before the first one goes, and kept until the CephCluster is gone.
 const CleanupConfigMap = "rook-ceph-cleanup"
 
 // AdminUser is the cephx entity the operator authenticates as.
 const AdminUser = "client.admin"
 
-// Identity of a cluster.
+// Identity is what the Secret rook-ceph-mon holds: a cluster's fsid and its first keys.
 type Identity struct {
 	FSID string
-	Mon  ceph.Secret
+	// Mon is the key of the entity "mon.", which all mons share.
+	Mon ceph.Secret
 	// User and Key are the operator's credentials.
 	User string
 	Key  ceph.Secret
 }
 
-// Cipher of a cephx key.
+// Cipher is the type of a cephx key, as encoded in the key's first two bytes.
 type Cipher uint16
 
-// The ciphers that Ceph knows: AES for releases before 20.2.4, AES256K after.
+// The ciphers that Ceph knows. AES256K needs a version that has the feature release.AES256K.
 const (
 	AES     Cipher = 1
 	AES256K Cipher = 2
 )
 
-// size of the secret part in bytes.
+// size returns the number of random bytes in a key.
 func (c Cipher) size() int {
 	if c == AES256K {
 		return 32
@@ -105,7 +106,7 @@ func (id Identity) Data() map[string][]byte {
 func Parse(data map[string][]byte) (Identity, error) {
 	get := func(key string) string { return strings.TrimSpace(string(data[key])) }
 	id := Identity{FSID: get("fsid"), Mon: ceph.NewSecret(get("mon-secret")), User: get("ceph-username"), Key: ceph.NewSecret(get("ceph-secret"))}
-	if id.User == "" && len(data["admin-secret"]) > 0 { // as clusters before 1.0 kept it
+	if id.User == "" && len(data["admin-secret"]) > 0 { // the format of clusters from before Rook 1.0
 		id.User = AdminUser
 		id.Key = ceph.NewSecret(get("admin-secret"))
 	}
@@ -139,6 +140,7 @@ func (id Identity) AdminKeyringFile() string {
 // Evidence holds the signs of an existing cluster in a namespace. Each field must come from a
 // successful live read.
 type Evidence struct {
+	// Secret is true if the Secret rook-ceph-mon exists, and Endpoints if the ConfigMap rook-ceph-mon-endpoints does.
 	Secret, Endpoints bool
 	// Mons are the names of mon Deployments, pods and PVCs.
 	Mons []string
@@ -149,17 +151,17 @@ type Evidence struct {
 
 // CanBootstrap reports whether a new cluster may be bootstrapped and, if not, why. Partial state
 // indicates a lost or half-restored cluster, which must never get a second identity.
-func (t Evidence) CanBootstrap() (bool, string) {
+func (e Evidence) CanBootstrap() (bool, string) {
 	var signs []string
-	if t.Secret {
+	if e.Secret {
 		signs = append(signs, "Secret "+Secret)
 	}
-	if t.Endpoints {
+	if e.Endpoints {
 		signs = append(signs, "ConfigMap rook-ceph-mon-endpoints")
 	}
-	signs = append(signs, t.Mons...)
-	if t.Ran != "" {
-		signs = append(signs, t.Ran)
+	signs = append(signs, e.Mons...)
+	if e.Ran != "" {
+		signs = append(signs, e.Ran)
 	}
 
 	if len(signs) == 0 {

@@ -6,12 +6,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Restore is what a restore has yet to do. It is recorded on the identity's Secret, because that outlives the CephCluster,
-// which a GitOps tool may delete and apply again at any time.
+// Restore says which parts of a cluster's restore are unfinished. It is recorded in annotations of the Secret rook-ceph-mon,
+// and not on the CephCluster, which a GitOps tool may delete and apply again at any time.
 type Restore struct {
 	// Ceph is true until the restore has brought the mons back. No new CephCluster starts the cluster meanwhile.
 	Ceph bool
-	// Volumes is true until the old volumes and buckets have their claims. No new one is created meanwhile.
+	// Volumes is true until the old volumes and buckets have their PVCs and bucket claims again. No new volume or bucket is
+	// created meanwhile.
 	Volumes bool
 }
 
