@@ -1,7 +1,11 @@
 // Package network interprets spec.network and status.network of a CephCluster. It is pure.
 //
-// A wrong network setting takes down every daemon that restarts with it. Controllers therefore use
-// Effective, which keeps the previous settings until the network controller has accepted the new ones.
+// A wrong network setting takes down every daemon that restarts with it, so a risky change is checked before it is used.
+// That gives three versions of the settings:
+//
+//   - Desired is spec.network.
+//   - Accepted is the last spec that the network controller has approved and copied to status.network.
+//   - Effective is what controllers give to daemons: Accepted while a change awaits its check, and otherwise Desired.
 package network
 
 import (
@@ -15,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// Reasons of Condition for problems that leave a running cluster ready, though degraded.
+// Reasons that the network controller reports for problems that leave a running cluster ready, though degraded.
 const (
 	ReasonUnreachable  = "PublicNetworkUnreachable"
 	ReasonNoAttachment = "NetworkAttachmentNotFound"
@@ -25,7 +29,8 @@ const (
 const DualStackWarning = "spec.network.dualStack: OSDs and MDS daemons announce two addresses, which the kernel's RBD and CephFS clients reject. " +
 	"Mount with rbd-nbd or ceph-fuse, or remove dualStack, since spec.network.ipFamily alone works on dual-stack nodes."
 
-// Desired returns spec.network in canonical form.
+// Desired returns spec.network in canonical form, so that equivalent specs compare as equal: hostNetwork becomes the
+// provider "host", the IP family gets its default, and fields without effect are cleared.
 func Desired(cl *cephv1.CephCluster) *cephv1.NetworkSpec {
 	spec := cl.Spec.Network.DeepCopy()
 	if spec.IsHost() {
@@ -62,12 +67,13 @@ func Effective(cl *cephv1.CephCluster) *cephv1.NetworkSpec {
 	return Desired(cl)
 }
 
-// Inherited reports whether the effective settings were taken over without a check.
+// Inherited reports whether the effective settings were never checked, because the cluster already ran with them.
 func Inherited(cl *cephv1.CephCluster) bool {
 	return cl.Status.Network == nil || cl.Status.Network.Inherited
 }
 
-// Pending reports whether the spec has a change that must be checked first.
+// Pending reports whether the spec differs from the accepted settings in a way that must be checked before daemons use it.
+// "Export" refers to multiClusterService, which exports Services to other Kubernetes clusters.
 func Pending(cl *cephv1.CephCluster) bool {
 	from := Accepted(cl)
 	to := Desired(cl)
@@ -77,8 +83,7 @@ func Pending(cl *cephv1.CephCluster) bool {
 	return Readdresses(from, to) || startsEncrypting || exportChanges || exportedProviderChanges
 }
 
-// Readdresses reports whether a change gives daemons addresses that may not exist or be routed.
-// Kubernetes itself guarantees the routes between pods and nodes.
+// Readdresses reports whether a change of the settings gives daemons addresses that may not exist or may not be routed.
 func Readdresses(from, to *cephv1.NetworkSpec) bool {
 	addressing := func(n *cephv1.NetworkSpec) []any {
 		out := []any{n.IPFamily, n.DualStack}
@@ -91,6 +96,8 @@ func Readdresses(from, to *cephv1.NetworkSpec) bool {
 		return true
 	}
 
+	// A plain switch between the pod network and the host network is safe with IPv4, because Kubernetes itself guarantees the
+	// routes between pods and nodes.
 	mayLackRoutes := Dedicated(to) || to.IPFamily == cephv1.IPv6
 	return from.Provider != to.Provider && mayLackRoutes
 }
@@ -98,21 +105,21 @@ func Readdresses(from, to *cephv1.NetworkSpec) bool {
 // Dedicated reports whether daemons use networks that Kubernetes does not manage.
 func Dedicated(n *cephv1.NetworkSpec) bool { return n.IsMultus() || n.AddressRanges != nil }
 
-// AwaitFirst returns why a cluster that has not started must wait for its network, or nil.
+// AwaitFirst returns the wait of a new cluster whose first network settings have not been accepted yet, or nil.
 func AwaitFirst(cl *cephv1.CephCluster) *kit.Wait {
-	result := cl.Status.Components[names.ComponentNetwork]
-	reported := result.Unfinished()
+	component := cl.Status.Components[names.ComponentNetwork]
+	reportedUnfinished := component.Unfinished()
 	if cl.Status.Network != nil || cl.Spec.External.Enable {
 		return nil
 	}
-	if !reported && !Pending(cl) {
+	if !reportedUnfinished && !Pending(cl) {
 		return nil
 	}
 
 	wait := &kit.Wait{Reason: "NetworkNotAccepted", Message: "spec.network is being checked", For: time.Second}
-	if reported {
-		wait.Message = result.Text()
-		wait.Hint = result.Hint
+	if reportedUnfinished {
+		wait.Message = component.Text()
+		wait.Hint = component.Hint
 	}
 	return wait
 }
@@ -122,6 +129,7 @@ func Types() []cephv1.CephNetworkType {
 	return []cephv1.CephNetworkType{cephv1.CephNetworkPublic, cephv1.CephNetworkCluster}
 }
 
+// ranges returns the CIDRs that addressRanges gives for the public or the cluster network.
 func ranges(n *cephv1.NetworkSpec, t cephv1.CephNetworkType) (out []string) {
 	if n.AddressRanges == nil {
 		return nil
@@ -136,8 +144,7 @@ func ranges(n *cephv1.NetworkSpec, t cephv1.CephNetworkType) (out []string) {
 	return out
 }
 
-// Links returns the pod settings for the public and the cluster network. It ignores what Validate
-// rejects.
+// Links returns the pod settings for the public and the cluster network. It skips a selector that Validate would reject.
 func Links(spec *cephv1.NetworkSpec, namespace string) (public, cluster podspec.Link) {
 	attachments, _ := Attachments(spec, namespace)
 	link := func(kind cephv1.CephNetworkType) (result podspec.Link) {
@@ -152,7 +159,8 @@ func Links(spec *cephv1.NetworkSpec, namespace string) (public, cluster podspec.
 	return link(cephv1.CephNetworkPublic), link(cephv1.CephNetworkCluster)
 }
 
-// Exported returns a Service's address in the cluster set. It is invalid while unknown.
+// Exported returns the address under which multiClusterService exports a Service to the other Kubernetes clusters. It
+// returns the zero Addr while that is unknown.
 func Exported(cl *cephv1.CephCluster, service string) (addr netip.Addr) {
 	if cl.Status.Network != nil {
 		addr, _ = netip.ParseAddr(cl.Status.Network.ExportedAddresses[service])
@@ -160,8 +168,8 @@ func Exported(cl *cephv1.CephCluster, service string) (addr netip.Addr) {
 	return addr
 }
 
-// Detached returns a wait if a network in use has lost its definition, or nil. A daemon that stopped
-// then could not start again.
+// Detached returns a wait if the NetworkAttachmentDefinition of a network in use is missing, or nil. A daemon that stopped
+// then could not start again. While a change is pending, the reported problem is not taken to be about the network in use.
 func Detached(cl *cephv1.CephCluster) *kit.Wait {
 	result := cl.Status.Components[names.ComponentNetwork]
 	if result.Reason != ReasonNoAttachment || Pending(cl) {

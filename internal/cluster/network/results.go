@@ -16,7 +16,8 @@ const (
 
 // Results are the outcomes of a cluster's network checks.
 type Results struct {
-	// Completed is the value of names.CheckNetworkAnnotation once all checks have an outcome.
+	// Completed is the value of names.CheckNetworkAnnotation for which all checks have an outcome. A user changes that
+	// annotation to repeat the checks.
 	Completed string `json:"completed,omitempty"`
 	// Checks is keyed by what was checked: "node worker-1".
 	Checks map[string]Result `json:"checks"`
@@ -27,8 +28,9 @@ type Result struct {
 	// Input is a hash of what the outcome depends on, and Targets the number of addresses tried.
 	Input   string `json:"input,omitempty"`
 	Targets int    `json:"targets,omitempty"`
-	// Problem continues the key of the check. It is empty, like Started, if the check passed.
-	Problem string    `json:"problem,omitempty"`
+	// Problem is empty if the check passed. In a message it follows the check's key: "node worker-1" "cannot be checked: ...".
+	Problem string `json:"problem,omitempty"`
+	// Started is when the pod of a failed check was created, which times the retry. It is zero if the check passed.
 	Started time.Time `json:"started,omitzero"`
 }
 

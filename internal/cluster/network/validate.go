@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// Attachment is a parsed selector: a NetworkAttachmentDefinition, and its interface in a pod.
+// Attachment is a parsed entry of spec.network.selectors: a NetworkAttachmentDefinition, and its interface in a pod.
 type Attachment struct {
 	Namespace, Name, Interface string
 	// element is the selector as a JSON object, with any other keys that the user set.
@@ -36,7 +36,8 @@ func Attachments(spec *cephv1.NetworkSpec, namespace string) (map[cephv1.CephNet
 			continue
 		}
 
-		attachment, err := parseSelector(selector, namespace, fmt.Sprintf("net%d", len(out)+1)) // Multus' own default
+		defaultInterface := fmt.Sprintf("net%d", len(out)+1) // as Multus itself numbers them
+		attachment, err := parseSelector(selector, namespace, defaultInterface)
 		if err == nil && (attachment.Interface == "eth0" || attachment.Interface == out[cephv1.CephNetworkPublic].Interface) {
 			err = fmt.Errorf("interface %s is already in use", attachment.Interface)
 		}
@@ -49,7 +50,7 @@ func Attachments(spec *cephv1.NetworkSpec, namespace string) (map[cephv1.CephNet
 }
 
 // parseSelector accepts [namespace/]name[@interface], a JSON object, or a JSON list of one object.
-func parseSelector(selector, namespace, device string) (Attachment, error) {
+func parseSelector(selector, defaultNamespace, defaultInterface string) (Attachment, error) {
 	var attachment Attachment
 	fields := map[string]any{}
 	invalid := errors.New("expected exactly one network, as [namespace/]name[@interface] or in JSON")
@@ -67,8 +68,8 @@ func parseSelector(selector, namespace, device string) (Attachment, error) {
 		}
 	}
 
-	attachment.Namespace = cmp.Or(attachment.Namespace, namespace)
-	attachment.Interface = cmp.Or(attachment.Interface, device)
+	attachment.Namespace = cmp.Or(attachment.Namespace, defaultNamespace)
+	attachment.Interface = cmp.Or(attachment.Interface, defaultInterface)
 	validName := len(validation.IsDNS1123Subdomain(attachment.Name)) == 0
 	validNamespace := len(validation.IsDNS1123Label(attachment.Namespace)) == 0
 	if !validName || !validNamespace || !interfaceName.MatchString(attachment.Interface) {
@@ -91,6 +92,8 @@ func parseSelector(selector, namespace, device string) (Attachment, error) {
 func Validate(cl *cephv1.CephCluster, mons endpoints.List, enforceHost bool) error {
 	from := Accepted(cl)
 	to := Desired(cl)
+
+	// A change of addresses must keep the IP family of the existing mons.
 	for _, id := range mons.IDs() {
 		addr := mons.Mons[id].Addr.Addr()
 		if Readdresses(from, to) && addr.Is6() != (to.IPFamily == cephv1.IPv6) {
@@ -108,6 +111,7 @@ func Validate(cl *cephv1.CephCluster, mons endpoints.List, enforceHost bool) err
 	return validateFields(cl, enforceHost)
 }
 
+// validateFields is the part of Validate that needs only the spec, and not the state of the running cluster.
 func validateFields(cl *cephv1.CephCluster, enforceHost bool) error {
 	spec := Desired(cl)
 	attachments, err := Attachments(spec, cl.Namespace)
@@ -145,10 +149,11 @@ func validateFields(cl *cephv1.CephCluster, enforceHost bool) error {
 		allowsFamily := func(ipv6 bool) bool {
 			return len(list) == 0 || slices.ContainsFunc(list, func(cidr string) bool { return strings.Contains(cidr, ":") == ipv6 })
 		}
-		if !allowsFamily(spec.IPFamily == cephv1.IPv6) {
+		primaryIsIPv6 := spec.IPFamily == cephv1.IPv6
+		if !allowsFamily(primaryIsIPv6) {
 			return kit.Terminal(field, "it has no %s range; check spec.network.ipFamily", spec.IPFamily)
 		}
-		if spec.DualStack && spec.IsHost() && !allowsFamily(spec.IPFamily != cephv1.IPv6) {
+		if spec.DualStack && spec.IsHost() && !allowsFamily(!primaryIsIPv6) {
 			return kit.Terminal(field, "with spec.network.dualStack, OSDs exit unless it has an IPv4 and an IPv6 range; add the other one, or remove dualStack")
 		}
 	}
