@@ -13,14 +13,17 @@ type Flag struct {
 	Who string
 	// Set is true if Ceph has the flag, and Recorded if the controller's record has it.
 	Set, Recorded bool
-	Desired       bool
-	// Down is true if the flag keeps an OSD in that is down. TimedOut ends the wait for that OSD.
+	// Desired is true while the controller needs the flag.
+	Desired bool
+	// Down is true if the flag covers an OSD that is down and still in. TimedOut is true once the controller has waited
+	// long enough for that OSD.
 	Down, TimedOut bool
 }
 
 // Changes holds the values of Flag.Who, in the order of the flags.
 type Changes struct {
-	// Record must be saved before the flags in Set are set. It includes those in Unset, until they are seen to be gone.
+	// Record is the controller's new record, which must be saved before the flags in Set are set. A flag in Unset stays
+	// in the record until a later reconcile sees that Ceph no longer has it.
 	Record     []string
 	Set, Unset []string
 }
@@ -35,8 +38,8 @@ func Plan(flags []Flag) Changes {
 			next.Set = append(next.Set, flag.Who)
 		case flag.Recorded && flag.Set:
 			next.Record = append(next.Record, flag.Who)
-			awaited := flag.Down && !flag.TimedOut
-			if !flag.Desired && !awaited {
+			waitsForOSD := flag.Down && !flag.TimedOut
+			if !flag.Desired && !waitsForOSD {
 				next.Unset = append(next.Unset, flag.Who)
 			}
 		}
