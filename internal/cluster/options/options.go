@@ -36,11 +36,12 @@ type Value struct {
 	From string
 	// Unresolved means that the value cannot be read. The option keeps its value in Ceph.
 	Unresolved bool
-	// Default marks a value that no spec asks for. It never replaces or hides one that somebody else has set.
+	// Default marks a value that the operator chooses although no spec asks for it. It never replaces a value that somebody
+	// else has set, and never overrides one in a wider section; see yieldDefaults.
 	Default bool
 }
 
-// Default returns a plain value with Value.Default.
+// Default returns a value that may appear in messages, and has the flag Value.Default.
 func Default(s string) Value { return Value{Text: ceph.NewSecret(s), Default: true} }
 
 // Replaced returns the event for a setting whose value in Ceph was replaced because of a field of a spec.
@@ -61,24 +62,26 @@ func Normalize(s string) string {
 	return strings.NewReplacer(" ", "_", "-", "_").Replace(s)
 }
 
-// Record tracks the options the operator has set so that it can remove them later. Each entry
-// hashes both the desired value and the value Ceph reports, because Ceph normalizes values (10G
-// becomes 10737418240).
+// Record tracks the options that the operator has set, by Option.String, so that it can remove them later.
 type Record map[string]Entry
 
-// Entry is one option in a Record. Have is empty until the option is set, then "set" until the
-// value is read back from Ceph.
+// Entry is one option in a Record. It has both the desired value and the value that Ceph reports, because Ceph
+// normalizes values: 10G becomes 10737418240.
 type Entry struct {
+	// Want is the hash of the desired value.
 	Want string `json:"desired"`
+	// Have goes through three stages: "" until the option is set, setButNotReadBack until the next reconcile reads the
+	// option from Ceph, and then the hash of the value that Ceph reports.
 	Have string `json:"observed,omitempty"`
 }
 
 // Wants reports whether the entry was recorded for value.
 func (e Entry) Wants(value string) bool { return e.Want == hash(value) }
 
-// wrote reports whether a value in Ceph is the one that the operator has set.
+// wrote reports whether a value in Ceph is the one that the operator has set. Until the value is read back, its normalized
+// form is unknown, so any value counts.
 func (e Entry) wrote(value string) bool {
-	return e.Wants(value) || e.Have == hash(value) || e.Have == isSet
+	return e.Wants(value) || e.Have == hash(value) || e.Have == setButNotReadBack
 }
 
 func hash(s string) string {
@@ -86,7 +89,7 @@ func hash(s string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// Set sets an option. The option is added to the record first.
+// Set is the action that sets an option. The option must be in the stored record before it runs.
 type Set struct {
 	Option Option
 	Value  Value
@@ -135,7 +138,7 @@ func (s Set) refusal(err error) string {
 	return from + ": " + err.Error()
 }
 
-// Remove removes an option.
+// Remove is the removal of an option, which Apply carries out.
 type Remove struct{ Option Option }
 
 // String implements kit.Action.
@@ -151,12 +154,12 @@ type Change struct {
 	// After is the record to store once all of Set is applied, or nil if Set is empty. Until then,
 	// a value that Ceph normalized is indistinguishable from one that was never set.
 	After Record
-	// Events name the options in Set whose present value somebody else has set.
+	// Events report each option in Set that overwrites a value which somebody else has set.
 	Events []kit.Event
 }
 
-// isSet is the placeholder for Entry.Have until the value is read back.
-const isSet = "set"
+// setButNotReadBack is the value of Entry.Have between setting an option and reading it back.
+const setButNotReadBack = "set"
 
 // Compare returns the changes needed to reach want. have is the config database; record lists the
 // options set earlier.
@@ -170,10 +173,10 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 	change := Change{Record: Record{}}
 	for _, option := range slices.SortedFunc(maps.Keys(want), byName) {
 		desired := want[option].Text.Reveal()
-		old, known := record[option.String()]
+		old, recorded := record[option.String()]
 
 		if want[option].Unresolved {
-			if known {
+			if recorded {
 				change.Record[option.String()] = old
 			}
 			continue
@@ -181,20 +184,26 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 
 		current, present := inCeph[option]
 		entry := Entry{Want: hash(desired), Have: old.Have}
-		sameAsRecorded := known && old.Want == entry.Want
-		// Ceph may show the value that was set in a normalized form, and may omit an empty one.
-		normalized := sameAsRecorded && (old.Have == hash(current) || old.Have == isSet)
+		sameAsRecorded := recorded && old.Want == entry.Want
+
+		// Ceph may show the value that was set in a normalized form, and may omit an empty one. Neither is a reason to set
+		// the option again.
+		normalized := sameAsRecorded && (old.Have == hash(current) || old.Have == setButNotReadBack)
 		inEffect := present && (Equal(current, desired) || normalized)
-		omitted := !present && desired == "" && sameAsRecorded && old.Have != ""
+		emptyAndOmitted := !present && desired == "" && sameAsRecorded && old.Have != ""
 
 		if inEffect {
 			entry.Have = hash(current)
-		} else if !omitted {
+		} else if !emptyAndOmitted {
 			entry.Have = ""
 			change.Set = append(change.Set, Set{Option: option, Value: want[option]})
 			if present && want[option].Default {
-				entry = old // until it is replaced, the spec's former value must be known as ours
+				// A default is replacing the value that the spec used to ask for. If Set fails, the next reconcile must
+				// still recognize that value as the operator's, or yieldDefaults would leave it in place.
+				entry = old
 			}
+
+			// Overwriting somebody else's value is reported once. An unchanged entry means that this is a retry.
 			retry := old == entry
 			if present && !retry && !old.wrote(current) {
 				change.Events = append(change.Events, Replaced(option.String(), cmp.Or(want[option].From, "the spec")))
@@ -221,15 +230,18 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 		change.After = maps.Clone(change.Record)
 	}
 	for _, set := range change.Set {
-		change.After[set.Option.String()] = Entry{Want: hash(set.Value.Text.Reveal()), Have: isSet}
+		change.After[set.Option.String()] = Entry{Want: hash(set.Value.Text.Reveal()), Have: setButNotReadBack}
 	}
 
 	slices.SortFunc(change.Remove, func(a, b Remove) int { return byName(a.Option, b.Option) })
 	return change
 }
 
-// yieldDefaults returns want without the defaults that would replace or hide somebody else's value. It also returns
-// record without the options that have such a value, so that Compare does not remove them.
+// yieldDefaults returns copies of want and record in which the operator's defaults give way to other values:
+//
+//   - If somebody else has set the option to another value, the default is dropped. The option also leaves the record, so
+//     that Compare does not remove that value.
+//   - If a wider section has another value, in Ceph or in want, the default is dropped, because it would override that value.
 func yieldDefaults(want map[Option]Value, inCeph map[Option]string, record Record) (map[Option]Value, Record) {
 	kept := maps.Clone(want)
 	record = maps.Clone(record)
@@ -241,6 +253,7 @@ func yieldDefaults(want map[Option]Value, inCeph map[Option]string, record Recor
 		value := wanted.Text.Reveal()
 		old := record[option.String()]
 		current, present := inCeph[option]
+		// A value that the operator set for an earlier spec is not somebody else's, so the default replaces it.
 		leftBySpec := !old.Wants(value) && old.wrote(current)
 		if present && !Equal(current, value) && !leftBySpec {
 			delete(kept, option)
@@ -248,12 +261,12 @@ func yieldDefaults(want map[Option]Value, inCeph map[Option]string, record Recor
 		}
 
 		for _, wider := range option.wider() {
-			other, set := inCeph[wider]
+			widerValue, widerIsSet := inCeph[wider]
 			if desired, inSpec := want[wider]; inSpec {
-				other = desired.Text.Reveal()
-				set = true
+				widerValue = desired.Text.Reveal()
+				widerIsSet = true
 			}
-			if set && !Equal(other, value) {
+			if widerIsSet && !Equal(widerValue, value) {
 				delete(kept, option)
 			}
 		}
