@@ -6,7 +6,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// ImageIsDefault reports whether spec.cephVersion.image is only the chart's default.
+// ImageIsDefault reports whether spec.cephVersion.image is the chart's default, and not an image that the user chose.
 func ImageIsDefault(cl *cephv1.CephCluster) bool {
 	image, ok := cl.Annotations[names.DefaultImageAnnotation]
 	return ok && image == cl.Spec.CephVersion.Image
@@ -24,7 +24,8 @@ func DesiredImage(cl *cephv1.CephCluster) string {
 // KnownDefects warns of the defects of the Ceph versions that a cluster uses.
 func KnownDefects(cl *cephv1.CephCluster) []string { return release.KnownDefects(VersionsInUse(cl)...) }
 
-// VersionsInUse returns the Ceph versions in a CephCluster's status: the accepted one, and those that daemons run.
+// VersionsInUse returns the Ceph versions in a CephCluster's status: status.version, which the operator has accepted for
+// the cluster, and the versions that daemons run.
 func VersionsInUse(cl *cephv1.CephCluster) (versions []release.Version) {
 	if cl.Status.CephVersion != nil {
 		accepted, _ := release.ParseLabel(cl.Status.CephVersion.Version) // an unknown version has no defects
@@ -36,8 +37,9 @@ func VersionsInUse(cl *cephv1.CephCluster) (versions []release.Version) {
 	return versions
 }
 
-// ServedVersion returns the version whose commands the mons and mgrs know. It is the accepted one, which is given
-// as a label, unless one of them has yet to be upgraded to it.
+// ServedVersion returns the Ceph version whose commands all mons and mgrs understand. accepted is the cluster's version as
+// a label, such as "19.2.3-0". During an upgrade, the result is instead the oldest version that a mon or mgr still runs.
+// cl may be nil.
 func ServedVersion(cl *cephv1.CephCluster, accepted string) release.Version {
 	oldest, _ := release.ParseLabel(accepted)
 	if cl == nil || cl.Status.CephStatus == nil || cl.Status.CephStatus.Versions == nil {

@@ -25,7 +25,8 @@ import (
 
 // Operator describes the operator's own Deployment.
 type Operator struct {
-	// Image holds castellan-node. FullImage is the operator's own, if that is another.
+	// Image is the image with castellan-node, which the daemons' pods run. FullImage is the operator's own image, if the
+	// two differ.
 	Image, FullImage string
 	// PullPolicy and PullSecrets are those of the operator's pod, and apply to both images.
 	PullPolicy  corev1.PullPolicy
@@ -39,7 +40,7 @@ type Operator struct {
 
 // Cluster collects what the pods of a cluster share. version is the Ceph version
 // as a label, or "" while it is not known.
-func Cluster(cl *cephv1.CephCluster, op Operator, set settings.Settings, fsid, version string) podspec.Cluster {
+func Cluster(cl *cephv1.CephCluster, op Operator, operatorSettings settings.Settings, fsid, version string) podspec.Cluster {
 	net := network.Effective(cl)
 	cluster := podspec.Cluster{
 		Namespace: cl.Namespace,
@@ -59,13 +60,13 @@ func Cluster(cl *cephv1.CephCluster, op Operator, set settings.Settings, fsid, v
 		OperatorVersion:   op.Version,
 		OperatorNamespace: op.Namespace,
 
-		HostNetwork: net.IsHost() || set.EnforceHostNetwork,
+		HostNetwork: net.IsHost() || operatorSettings.EnforceHostNetwork,
 		IPv6:        net.IPFamily == cephv1.IPv6,
 		DualStack:   net.DualStack,
 
-		Privileged:           set.HostPathRequiresPrivileged,
-		UnreachableSeconds:   set.UnreachableSeconds,
-		RevisionHistoryLimit: set.RevisionHistoryLimit,
+		Privileged:           operatorSettings.HostPathRequiresPrivileged,
+		UnreachableSeconds:   operatorSettings.UnreachableSeconds,
+		RevisionHistoryLimit: operatorSettings.RevisionHistoryLimit,
 	}
 
 	cluster.Network.Public, cluster.Network.Cluster = network.Links(net, cl.Namespace)
@@ -91,8 +92,8 @@ func Cluster(cl *cephv1.CephCluster, op Operator, set settings.Settings, fsid, v
 func encrypted(e *cephv1.EncryptionSpec) bool   { return e != nil && e.Enabled }
 func compressed(c *cephv1.CompressionSpec) bool { return c != nil && c.Enabled }
 
-// Bootstrapped reports whether the cluster's Ceph version has been accepted. Other controllers
-// wait for this, so a second CephCluster in a namespace, which never gets that far, is harmless.
+// Bootstrapped reports whether the operator has accepted a Ceph version for the cluster, and written it to status.version.
+// Other controllers wait for this, so a second CephCluster in a namespace, which never gets that far, is harmless.
 func Bootstrapped(cl *cephv1.CephCluster) bool {
 	return cl.Status.CephVersion != nil && cl.Status.CephVersion.Version != ""
 }
@@ -112,26 +113,27 @@ func Owner(cl *cephv1.CephCluster) metav1.OwnerReference {
 	}
 }
 
-// helper reports whether a container runs one of the operator's images.
-func helper(c corev1.Container, nodeImage string) bool {
+// isHelper reports whether a container runs one of the operator's images, as opposed to Ceph's.
+func isHelper(c corev1.Container, nodeImage string) bool {
 	return c.Image == nodeImage || (len(c.Command) > 0 && c.Command[0] == "castellan")
 }
 
-// Hash returns the hash of a pod template. The operator's images and their pull policy are left out: a new
-// operator must not restart every daemon because its helper has a new name.
+// Hash returns the hash of a pod template. The operator's images and their pull policy are left out, so that an upgrade of
+// the operator does not restart every daemon merely because its helper containers have a new image.
 func Hash(template corev1.PodTemplateSpec, nodeImage string) string {
 	template.Spec.InitContainers = slices.Clone(template.Spec.InitContainers)
 	template.Spec.Containers = slices.Clone(template.Spec.Containers)
 
-	// Existing hashes were made with helpers that had the policy of the other containers.
+	// Helpers used to have the pull policy of the other containers. They are hashed with that policy, so that the hashes of
+	// existing Deployments stay valid.
 	var policy corev1.PullPolicy
 	all := slices.Concat(template.Spec.InitContainers, template.Spec.Containers)
-	if i := slices.IndexFunc(all, func(c corev1.Container) bool { return !helper(c, nodeImage) }); i >= 0 {
+	if i := slices.IndexFunc(all, func(c corev1.Container) bool { return !isHelper(c, nodeImage) }); i >= 0 {
 		policy = all[i].ImagePullPolicy
 	}
 	for _, list := range [][]corev1.Container{template.Spec.InitContainers, template.Spec.Containers} {
 		for i := range list {
-			if helper(list[i], nodeImage) {
+			if isHelper(list[i], nodeImage) {
 				list[i].Image = ""
 				list[i].ImagePullPolicy = policy
 			}
@@ -147,13 +149,14 @@ func Hash(template corev1.PodTemplateSpec, nodeImage string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// KeepNodeImage gives the helper containers of want the image that they have in live, and pulls it as live does.
+// KeepNodeImage gives the helper containers of want the image and pull policy that they have in live, and gives want the
+// pull secrets of live. Applying want then does not restart the pod for a new operator image.
 func KeepNodeImage(want, live *corev1.PodSpec, nodeImage string) {
 	old := slices.Concat(live.InitContainers, live.Containers)
 	for _, list := range [][]corev1.Container{want.InitContainers, want.Containers} {
 		for i := range list {
 			j := slices.IndexFunc(old, func(c corev1.Container) bool { return c.Name == list[i].Name })
-			if j >= 0 && helper(list[i], nodeImage) {
+			if j >= 0 && isHelper(list[i], nodeImage) {
 				list[i].Image = old[j].Image
 				list[i].ImagePullPolicy = old[j].ImagePullPolicy
 				want.ImagePullSecrets = slices.Clone(live.ImagePullSecrets)

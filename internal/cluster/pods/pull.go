@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// podPath returns where a kind has its pod spec, or nil.
+// podPath returns the field path of the pod spec in an object of a kind, or nil if the kind has no pod spec.
 func podPath(kind string) []string {
 	switch kind {
 	case "Pod":
@@ -35,10 +35,11 @@ func AddPullSecrets(op Operator, accounts client.Reader) func(context.Context, *
 	return func(ctx context.Context, want *unstructured.Unstructured, live kit.Object) error {
 		path := podPath(want.GetKind())
 		hash := want.GetAnnotations()[names.TemplateHashAnnotation]
-		samePods := live != nil && hash != "" && live.GetAnnotations()[names.TemplateHashAnnotation] == hash
-		if len(op.PullSecrets) == 0 || path == nil || samePods {
+		templateUnchanged := live != nil && hash != "" && live.GetAnnotations()[names.TemplateHashAnnotation] == hash
+		if len(op.PullSecrets) == 0 || path == nil || templateUnchanged {
 			return nil
 		}
+
 		fields, _, err := unstructured.NestedMap(want.Object, path...)
 		if err != nil {
 			return err
@@ -47,12 +48,13 @@ func AddPullSecrets(op Operator, accounts client.Reader) func(context.Context, *
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &pod); err != nil {
 			return err
 		}
-		ours := func(c corev1.Container) bool { return helper(c, op.Image) }
-		if !slices.ContainsFunc(slices.Concat(pod.InitContainers, pod.Containers), ours) {
+		runsOperatorImage := func(c corev1.Container) bool { return isHelper(c, op.Image) }
+		if !slices.ContainsFunc(slices.Concat(pod.InitContainers, pod.Containers), runsOperatorImage) {
 			return nil
 		}
 
-		// Kubernetes ignores the ServiceAccount's secrets, such as that for Ceph's image, if a pod has any.
+		// Kubernetes ignores the ServiceAccount's pull secrets, such as that for Ceph's image, if the pod has any of its own. So
+		// the pod gets either both sets, or nothing if the ServiceAccount already has the operator's.
 		var account corev1.ServiceAccount
 		key := kit.Key{Namespace: want.GetNamespace(), Name: cmp.Or(pod.ServiceAccountName, "default")}
 		if _, err := kube.Get(ctx, accounts, key, &account); err != nil {

@@ -21,32 +21,37 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
-// encryptedOSD renders the one daemon that runs all three images.
+// encryptedOSD renders the one daemon that runs all three images: Ceph's, the node image and the operator's own.
 func encryptedOSD(op pods.Operator) *appsv1.Deployment {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
-	cl.Spec.CephVersion.Image, cl.Spec.CephVersion.ImagePullPolicy = "ceph", corev1.PullAlways
+	cl.Spec.CephVersion.Image = "ceph"
+	cl.Spec.CephVersion.ImagePullPolicy = corev1.PullAlways
 	osd := spec.OSD{Record: wire.OSD{Encrypted: true, Volumes: &wire.Volumes{PVCs: wire.PVCs{Data: "data"}}}}
 	return pods.Stamp(spec.Deployment(pods.Cluster(cl, op, settings.Settings{}, "fsid", ""), osd, podspec.User{}), op.Image)
 }
 
+// The operator's two images get the operator's pull policy, and Ceph's image keeps that of the CephCluster. A new
+// operator image or policy must not change the template of a running OSD.
 func TestHelpersArePulledLikeTheOperator(t *testing.T) {
-	want := encryptedOSD(pods.Operator{Image: "node:2", FullImage: "castellan:2", PullPolicy: corev1.PullNever})
-	got := map[string]corev1.PullPolicy{}
-	for _, c := range want.Spec.Template.Spec.InitContainers {
-		got[c.Image] = c.ImagePullPolicy
+	desired := encryptedOSD(pods.Operator{Image: "node:2", FullImage: "castellan:2", PullPolicy: corev1.PullNever})
+	policyByImage := map[string]corev1.PullPolicy{}
+	for _, c := range desired.Spec.Template.Spec.InitContainers {
+		policyByImage[c.Image] = c.ImagePullPolicy
 	}
-	if fmt.Sprint(got) != "map[castellan:2:Never ceph:Always node:2:Never]" {
-		t.Errorf("pull policies: %v", got)
+	if got, want := fmt.Sprint(policyByImage), "map[castellan:2:Never ceph:Always node:2:Never]"; got != want {
+		t.Errorf("pull policies = %s, want %s", got, want)
 	}
 
+	// The running OSD comes from an older operator, with another image, pull policy and pull secret.
 	live := encryptedOSD(pods.Operator{Image: "castellan:1", PullPolicy: corev1.PullAlways})
 	live.Spec.Template.Spec.ImagePullSecrets = []corev1.LocalObjectReference{{Name: "old"}}
-	pods.KeepNodeImage(&want.Spec.Template.Spec, &live.Spec.Template.Spec, "node:2")
-	if !pods.UpToDate(live, want) || want.Spec.Template.String() != live.Spec.Template.String() {
-		t.Error("an upgrade of the operator restarts the OSD")
+	pods.KeepNodeImage(&desired.Spec.Template.Spec, &live.Spec.Template.Spec, "node:2")
+	if !pods.UpToDate(live, desired) || desired.Spec.Template.String() != live.Spec.Template.String() {
+		t.Error("an upgrade of the operator changes the OSD's template or its hash, want both unchanged")
 	}
 }
 
+// The OSD's ServiceAccount has the pull secret "ceph". A pod that needs the operator's pull secret too must list both.
 func TestAddPullSecrets(t *testing.T) {
 	store, err := kittest.NewStore(scheme.Scheme, &corev1.ServiceAccount{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.ServiceAccount}, ImagePullSecrets: []corev1.LocalObjectReference{{Name: "ceph"}},
@@ -54,25 +59,30 @@ func TestAddPullSecrets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	running := encryptedOSD(pods.Operator{Image: "node"})
 	for name, c := range map[string]struct {
-		secret, want string
-		live         kit.Object
+		operatorSecret string
+		// live is the existing Deployment, if any.
+		live kit.Object
+		// want is the pod's imagePullSecrets, printed.
+		want string
 	}{
-		"new daemon":                {"own", "[map[name:ceph] map[name:own]]", nil},
-		"changed template":          {"own", "[map[name:ceph] map[name:own]]", &appsv1.Deployment{}},
-		"running daemon":            {"own", "[]", running},
-		"the ServiceAccount has it": {"ceph", "[]", nil},
+		"new daemon":                {operatorSecret: "own", want: "[map[name:ceph] map[name:own]]"},
+		"changed template":          {operatorSecret: "own", want: "[map[name:ceph] map[name:own]]", live: &appsv1.Deployment{}},
+		"running daemon":            {operatorSecret: "own", want: "[]", live: running},
+		"the ServiceAccount has it": {operatorSecret: "ceph", want: "[]"},
 	} {
-		u, err := kube.ToApply(scheme.Scheme, running)
+		toWrite, err := kube.ToApply(scheme.Scheme, running)
 		if err != nil {
 			t.Fatal(err)
 		}
-		op := pods.Operator{Image: "node", PullSecrets: []corev1.LocalObjectReference{{Name: c.secret}}}
-		err = pods.AddPullSecrets(op, store.Client())(t.Context(), u, c.live)
-		got, _, _ := unstructured.NestedSlice(u.Object, "spec", "template", "spec", "imagePullSecrets")
+
+		op := pods.Operator{Image: "node", PullSecrets: []corev1.LocalObjectReference{{Name: c.operatorSecret}}}
+		err = pods.AddPullSecrets(op, store.Client())(t.Context(), toWrite, c.live)
+		got, _, _ := unstructured.NestedSlice(toWrite.Object, "spec", "template", "spec", "imagePullSecrets")
 		if err != nil || fmt.Sprint(got) != c.want {
-			t.Errorf("%s: %v, %v", name, got, err)
+			t.Errorf("%s: imagePullSecrets = %v with the error %v, want %s", name, got, err, c.want)
 		}
 	}
 }
