@@ -31,12 +31,12 @@ type Layout struct {
 	Label, Type string
 	// SubType is the CRUSH type that separates the replicas within a zone.
 	SubType string
-	// Arbiter and Data are values of Label.
+	// Arbiter is the zone of the tiebreaker mon, and Data are the two zones with OSDs. All are values of Label.
 	Arbiter string
 	Data    []string
 }
 
-// Of returns a cluster's layout, or nil if it is not stretched. See Validate.
+// Of returns a cluster's layout, or nil if it is not stretched. It does not check the layout; Validate does.
 func Of(spec *cephv1.ClusterSpec) *Layout {
 	if !spec.IsStretchCluster() {
 		return nil
@@ -59,7 +59,7 @@ func Bucket(zone string) string { return strings.ReplaceAll(zone, ".", "-") }
 // All returns the data zones, then the arbiter zone.
 func (l *Layout) All() []string { return append(slices.Clone(l.Data), l.Arbiter) }
 
-// Zone returns the zone that a bucket stands for, or "".
+// Zone is the inverse of Bucket. It returns the zone that a CRUSH bucket stands for, or "".
 func (l *Layout) Zone(bucket string) string {
 	for _, zone := range l.All() {
 		if Bucket(zone) == Bucket(bucket) {
@@ -76,21 +76,21 @@ func Validate(spec *cephv1.ClusterSpec) error {
 		return nil
 	}
 
-	distinct := map[string]bool{}
+	distinctZones := map[string]bool{}
 	for _, zone := range layout.All() {
-		distinct[Bucket(zone)] = true
+		distinctZones[Bucket(zone)] = true
 	}
 
 	// The CRUSH types that OSDs are placed by, smallest first.
 	types := []string{"osd", "host", "chassis", "rack", "row", "pdu", "pod", "room", "datacenter", "zone", "region"}
 	level := slices.Index(types, layout.Type)
-	count := spec.Mon.EffectiveCount()
+	monCount := spec.Mon.EffectiveCount()
 
 	switch {
-	case len(spec.Mon.StretchCluster.Zones) != 3 || len(distinct) != 3 || distinct[""]:
+	case len(spec.Mon.StretchCluster.Zones) != 3 || len(distinctZones) != 3 || distinctZones[""]:
 		return kit.Terminal(Field+".zones",
 			"name two data zones and a different arbiter zone; with only two sites, losing the one that has the arbiter would stop the cluster")
-	case count != 3 && count != 5:
+	case monCount != 3 && monCount != 5:
 		return kit.Terminal("spec.mon.count", "a stretch cluster needs 5 mons, or 3 for testing")
 	case level <= slices.Index(types, "host"): // also a type that is not in the list
 		return kit.Terminal(Field+".failureDomainLabel",
@@ -102,8 +102,8 @@ func Validate(spec *cephv1.ClusterSpec) error {
 	return nil
 }
 
-// Require confines a pod to some zones. It extends every node selector term, so that it applies
-// regardless of the user's terms.
+// Require confines a pod to the nodes whose label has one of the values in zones. A node has to match only one selector
+// term, so the requirement is added to every term, including the user's.
 func Require(pod *corev1.PodSpec, label string, zones ...string) {
 	req := corev1.NodeSelectorRequirement{Key: label, Operator: corev1.NodeSelectorOpIn, Values: zones}
 	if pod.Affinity == nil {
