@@ -1,5 +1,6 @@
 // Package blocknames returns the names in Ceph and CSI that block pools and RADOS namespaces are bound
-// to. The names are recorded in status.info before use, and hold even if the spec is changed since.
+// to. A name is recorded in status.info before its first use. The recorded name then wins over the spec, even if the
+// spec is edited later.
 package blocknames
 
 import (
@@ -28,7 +29,7 @@ func Namespace(obj *cephv1.CephBlockPoolRadosNamespace) string {
 	return ""
 }
 
-// ClusterID returns the name of the namespace's client profile.
+// ClusterID returns the clusterID by which StorageClasses refer to the RADOS namespace. It is the name of its ClientProfile.
 func ClusterID(obj *cephv1.CephBlockPoolRadosNamespace) string {
 	return cmp.Or(obj.Status.Info[InfoClusterID], obj.ClusterID())
 }
