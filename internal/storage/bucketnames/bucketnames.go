@@ -1,5 +1,6 @@
-// Package bucketnames has the names that bind a bucket claim to its bucket: those of its ObjectBucket, of the keys in
-// that object, of its user and of its zone. The kubectl plugin needs them without the S3 client of package objectstore.
+// Package bucketnames has the names that bind a bucket claim to its bucket: the name of its ObjectBucket, the keys in that
+// object, its RGW user and its zone. It is a package of its own, so that the kubectl plugin can use these names without
+// importing the S3 client of package objectstore.
 package bucketnames
 
 import (
@@ -33,11 +34,12 @@ const (
 	AccessGrant = "grant"
 )
 
-// ObjectBuckets returns the names that a claim's ObjectBucket can have, best first. Rook's name is the
-// same for the claims a-b/c and a/b-c, and can be too long.
+// ObjectBuckets returns the names that a claim's ObjectBucket can have, the preferred one first. That is Rook's name,
+// obc-<namespace>-<name>. A hashed name is the fallback, because Rook's name can be too long, and is the same for the
+// claims a-b/c and a/b-c.
 func ObjectBuckets(claim types.NamespacedName) []string {
-	names := []string{"obc-" + claim.Namespace + "-" + claim.Name, "obc-" + names.Hash(claim.String())}
-	return slices.DeleteFunc(names, func(name string) bool { return len(name) > validation.DNS1123SubdomainMaxLength })
+	candidates := []string{"obc-" + claim.Namespace + "-" + claim.Name, "obc-" + names.Hash(claim.String())}
+	return slices.DeleteFunc(candidates, func(name string) bool { return len(name) > validation.DNS1123SubdomainMaxLength })
 }
 
 // User returns the ID of the user that is generated for a claim.
@@ -45,26 +47,27 @@ func User(claim types.NamespacedName, uid types.UID) string {
 	return fmt.Sprintf("obc-%s-%s-%s", claim.Namespace, claim.Name, uid)
 }
 
-// ClaimsOf is the inverse of User. It returns every claim that the user may have been generated for, because namespaces
-// and names can contain hyphens, and none for any other user.
+// ClaimsOf is the inverse of User. Namespaces and names can contain hyphens, so it returns every claim that the user ID may
+// have been generated for. It returns none for a user that was not generated for a claim.
 func ClaimsOf(user string) (claims []types.NamespacedName, uid types.UID) {
 	const uidLength = 36
 	rest, generated := strings.CutPrefix(user, "obc-")
-	end := len(rest) - uidLength - 1
-	if !generated || end < 0 || rest[end] != '-' || uuid.Validate(rest[end+1:]) != nil {
+	hyphenBeforeUID := len(rest) - uidLength - 1
+	if !generated || hyphenBeforeUID < 0 || rest[hyphenBeforeUID] != '-' || uuid.Validate(rest[hyphenBeforeUID+1:]) != nil {
 		return nil, ""
 	}
 
-	for i, c := range rest[:end] {
+	// Any of the remaining hyphens may be the one between the namespace and the name.
+	for i, c := range rest[:hyphenBeforeUID] {
 		if c != '-' {
 			continue
 		}
-		claim := types.NamespacedName{Namespace: rest[:i], Name: rest[i+1 : end]}
+		claim := types.NamespacedName{Namespace: rest[:i], Name: rest[i+1 : hyphenBeforeUID]}
 		if names.ValidKey(claim) {
 			claims = append(claims, claim)
 		}
 	}
-	return claims, types.UID(rest[end+1:])
+	return claims, types.UID(rest[hyphenBeforeUID+1:])
 }
 
 // ReasonPurging is the reason of a deleted claim while the objects of its bucket are being deleted.
