@@ -1,6 +1,9 @@
 // Package capacity estimates where data goes when OSDs leave, and whether it fits. OSD replacement asks it whether
 // a drain can finish, the osd controller whether a moved disk may join its new host, and the plugin whether pools could
 // recover from losing a failure domain. It does no I/O.
+//
+// A "copy" is a replica or an erasure-coded chunk, and a "domain" is a CRUSH failure domain. The estimates do not run
+// CRUSH. They reduce each pool's rule to spreads (see that type), and divide the data among the domains by weight or size.
 package capacity
 
 import (
@@ -19,23 +22,25 @@ type Model struct {
 	Tree  cephosd.Tree
 	Usage cephosd.Usage
 	Rules []crush.Rule
-	// Held is the saved usage of draining OSDs in KiB, by id. `osd df` reports 0 once an OSD is
-	// out.
+	// Held is the data that each draining OSD held before it was marked out, in KiB, by ID. It has to be saved, because
+	// `osd df` reports 0 once an OSD is out.
 	Held map[int]int64
 	// Returning are OSDs that are out for replacement and will take data again.
 	Returning map[int]bool
 	// MissingKiB is the size of one copy of all PGs that lack a copy, or nil if it is not known. See CopyKiB.
 	MissingKiB *int64
-	// eventual counts Returning OSDs as in.
+	// eventual is set by Eventual. It makes the Returning OSDs count as in.
 	eventual bool
 	// osds indexes Map, Tree and Usage by ID. The exported methods set it.
 	osds map[int]indexedOSD
 }
 
+// indexedOSD joins what Map, Tree and Usage say about one OSD.
 type indexedOSD struct {
 	// node and usage are zero if Ceph does not list the OSD there.
-	node      cephosd.Node
-	usage     cephosd.NodeUsage
+	node  cephosd.Node
+	usage cephosd.NodeUsage
+	// location holds the names of the OSD's CRUSH buckets, by type.
 	location  map[string]string
 	out, down bool
 }
@@ -69,21 +74,23 @@ func (c Model) indexed() Model {
 	return c
 }
 
-// domainOf returns an OSD's failure domain under a rule, or "" if the rule puts no data on it. An
-// OSD that is drained for removal has weight 0, but its data still needs room.
-func (c Model) domainOf(id int, root, class, domain string) string {
+// domainOf returns the name of an OSD's bucket of type domainType, or "" if a rule with this root and device class puts no
+// data on the OSD.
+func (c Model) domainOf(id int, root, class, domainType string) string {
 	osd := c.osds[id]
 	otherClass := class != "" && osd.node.DeviceClass != class
+
+	// An OSD with weight 0 holds no data, unless it is being drained for removal: its data then still needs room elsewhere.
 	drainsForRemoval := c.Held[id] != 0 && !c.Returning[id]
 	holdsNothing := osd.node.CrushWeight == 0 && !drainsForRemoval
 
 	switch {
 	case !osd.isUnder(root) || otherClass || holdsNothing:
 		return ""
-	case domain == "osd":
+	case domainType == "osd":
 		return osd.node.Name
 	}
-	return osd.location[domain]
+	return osd.location[domainType]
 }
 
 // isUnder reports whether an OSD is below a bucket of any type.
@@ -98,8 +105,8 @@ func (o indexedOSD) isUnder(bucket string) bool {
 
 // toMoveKiB returns how much data the other OSDs must take if an OSD leaves, in KiB.
 func (c Model) toMoveKiB(id int) int64 {
-	// Ceph copies data of an OSD that is down even while the OSD is in, such as to a new host. The OSD's last report still
-	// includes that data, which would count twice.
+	// Ceph may restore the copies of an OSD that is down even while the OSD is in, for example on a new host. The OSD's last
+	// report still includes that data, which would count twice. So only as much has to move as the PGs still lack.
 	if c.osds[id].down && !c.isOut(id) && c.MissingKiB != nil {
 		return min(c.usedKiB(id), *c.MissingKiB)
 	}
@@ -115,8 +122,8 @@ func (c Model) usedKiB(id int) int64 {
 		return c.Held[id]
 	}
 
-	// The mgr has no statistics of an OSD that is destroyed, or has been down since the mgr started. Its share of the data
-	// is like that of the other OSDs of its class.
+	// The mgr has no statistics of an OSD that is destroyed, or has been down since the mgr started. The estimate assumes
+	// that it holds as much data per CRUSH weight as the other OSDs of its device class.
 	var used, weight float64
 	for _, usage := range c.Usage.Nodes {
 		if other := c.osds[usage.ID].node; usage.KB > 0 && other.DeviceClass == c.osds[id].node.DeviceClass {
@@ -142,8 +149,9 @@ func (c Model) sizeKiB(id int) int64 {
 	return 0
 }
 
-// drainLimit returns the usage, 0 to 1, past which the operator fills no OSD: the nearfull ratio, or else its default. Ceph
-// itself goes on to the backfillfull ratio, which leaves clients little room before all their writes stop.
+// drainLimit returns the usage, 0 to 1, beyond which the operator lets no drain fill an OSD. That is the nearfull ratio,
+// which defaults to 0.85. Ceph itself would go on to the backfillfull ratio, which leaves clients little room before all
+// their writes stop.
 func (c Model) drainLimit() float64 { return min(cmp.Or(c.Map.NearfullRatio, 0.85), c.backfillLimit()) }
 
 // backfillLimit returns the usage, 0 to 1, at which an OSD takes no more data from others. The numbers are Ceph's defaults.
@@ -151,10 +159,16 @@ func (c Model) backfillLimit() float64 {
 	return min(cmp.Or(c.Map.BackfillfullRatio, 0.9), cmp.Or(c.Map.FullRatio, 0.95))
 }
 
-// spread is a number of copies that a pool keeps in different failure domains under one bucket.
+// spread is one requirement of a pool's CRUSH rule, such as "3 copies on different hosts, on the SSDs under the root default".
 type spread struct {
-	name, root, class, domain string
-	copies                    int
+	// name is the pool's name for messages. In stretch mode it may include a zone.
+	name string
+	// root is a CRUSH bucket, and class a device class or "" for all. Together they select the OSDs.
+	root, class string
+	// domain is the CRUSH type of the failure domains, such as "host".
+	domain string
+	// copies is the number of different domains that the spread needs.
+	copies int
 	// movable means that a later step of the rule places the copies that this one cannot, as in a hybrid pool.
 	movable bool
 }
@@ -173,6 +187,7 @@ func (c Model) spreads(pool cephosd.Pool) []spread {
 			continue
 		}
 
+		// The first choose step selects the failure domains. Any further steps select several OSDs within each domain.
 		perDomain := 1
 		for _, inner := range step.chooses[1:] {
 			perDomain *= max(inner.Num, 1)
@@ -180,7 +195,7 @@ func (c Model) spreads(pool cephosd.Pool) []spread {
 		outer := step.chooses[0]
 		domains := outer.Num
 		if domains <= 0 {
-			domains += pool.Size // CRUSH counts back from the pool's size
+			domains += pool.Size // to CRUSH, 0 means the pool's size, and -n means n fewer
 		}
 		domainsNeeded := (unplaced + perDomain - 1) / perDomain // rounded up
 		domains = min(domains, domainsNeeded)
@@ -208,6 +223,7 @@ type take struct {
 	chooses     []crush.Step
 }
 
+// takesOf splits a rule at its take steps. A take step names its OSDs as "root" or "root~class".
 func takesOf(rule crush.Rule) []take {
 	var takes []take
 	for _, step := range rule.Steps {
@@ -232,24 +248,27 @@ func (c Model) dataZones(bucketType string) []string {
 	return zones[:min(len(zones), 2)]
 }
 
+// largestFirst returns the keys of sizes by descending size, and then by name.
 func largestFirst(sizes map[string]float64) []string {
 	return slices.SortedFunc(maps.Keys(sizes), func(a, b string) int { return cmp.Or(cmp.Compare(sizes[b], sizes[a]), cmp.Compare(a, b)) })
 }
 
-// usageWithout estimates the usage, 0 to 1 or more, of the fullest failure domain that takes data from the OSDs that leave.
-// It is 0 if no leaving OSD has a failure domain. With 0 copies, it returns the average usage of all domains.
+// usageWithout estimates the usage, 0 to 1 or more, of the fullest failure domain that takes data from the leaving OSDs.
+// domainOf returns "" for an OSD that does not count. The result is 0 if no leaving OSD counts. If copies is 0, the result
+// is the average usage of all domains.
 func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(id int) string) float64 {
+	// By domain, used is the data including that of the leaving OSDs, and size is the capacity without them.
 	used := map[string]float64{}
 	size := map[string]float64{}
 	var allUsed, allSize float64
-	losing := map[string]bool{}
+	losesOSD := map[string]bool{}
 	for _, osd := range c.Usage.Nodes {
 		domain := domainOf(osd.ID)
 		switch {
 		case domain == "":
 			continue
 		case leaves(osd.ID):
-			losing[domain] = true
+			losesOSD[domain] = true
 			used[domain] += float64(c.toMoveKiB(osd.ID))
 			allUsed += float64(c.toMoveKiB(osd.ID))
 		case c.sizeKiB(osd.ID) > 0:
@@ -261,18 +280,20 @@ func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(
 	}
 
 	switch {
-	case allSize == 0 || len(losing) == 0:
+	case allSize == 0 || len(losesOSD) == 0: // no OSD is left to take data, or none leaves
 		return 0
-	case copies == 0 || len(size) < copies:
+	case copies == 0 || len(size) < copies: // with too few domains left, there is no placement to estimate
 		return allUsed / allSize
 	case len(used) == copies: // each domain has a full copy, so no data moves between them
 		fullest := 0.0
-		for domain := range losing {
+		for domain := range losesOSD {
 			fullest = max(fullest, used[domain]/size[domain])
 		}
 		return fullest
 	}
 
+	// There are more domains than copies, so the data spreads over all that remain.
+	//
 	// The data is divided by size, although CRUSH divides it by weight. An OSD that is drained for removal has weight 0, but
 	// counts here until it is among those that leave. During a drain, Overfilled checks where CRUSH really puts the data.
 	shares := sharesOfData(size, copies)

@@ -16,8 +16,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 )
 
-// Eventual returns the model after all current replacements have finished. An OSD whose data does not fit
-// even then can never be drained. Any other OSD only has to wait.
+// This file decides whether OSDs can be drained, that is, whether the other OSDs can take their data.
+
+// Eventual returns the model of the cluster after all current replacements have finished, when the Returning OSDs take data
+// again. It separates two cases: a drain that does not fit even then is refused, and one that fits only then has to wait.
 func (c Model) Eventual() Model {
 	c.eventual = true
 	return c
@@ -29,40 +31,41 @@ func (c Model) takesData(o cephosd.OSD) bool { return bool(o.In) || c.countsAsRe
 // countsAsReturned reports whether an OSD is out for replacement, and the model comes from Eventual.
 func (c Model) countsAsReturned(id int) bool { return c.eventual && c.Returning[id] }
 
-// Fits returns why the OSDs in set cannot be drained, and a remedy; both are "" if no obstacle is
-// found. OSDs that are out offer no capacity. A drain that is impossible for
-// another reason stalls, and the OSD keeps its data.
-func (c Model) Fits(set []int) (why, hint string) {
+// Fits returns why the leaving OSDs cannot be drained, and a remedy. Both are "" if it finds no obstacle. OSDs that are out
+// offer no capacity. A drain that fails for a reason which Fits misses only stalls, and the OSD keeps its data.
+func (c Model) Fits(leaving []int) (why, hint string) {
 	c = c.indexed()
 	for _, pool := range c.Map.Pools {
 		for _, spread := range c.spreads(pool) {
-			if why, hint := c.fitsFailureDomains(spread, set); why != "" {
+			if why, hint := c.fitsFailureDomains(spread, leaving); why != "" {
 				return why, hint
 			}
 		}
 	}
 
-	if why, hint := c.fitsFreeSpace(set); why != "" {
+	if why, hint := c.fitsFreeSpace(leaving); why != "" {
 		return why, hint
 	}
-	if !slices.ContainsFunc(set, func(id int) bool { return !c.isOut(id) }) {
+
+	anyStillIn := slices.ContainsFunc(leaving, func(id int) bool { return !c.isOut(id) })
+	if !anyStillIn {
 		return "", "" // their data has moved already, or is moving
 	}
-	return c.FitsBelowNearfull(set)
+	return c.FitsBelowNearfull(leaving)
 }
 
 const addSpace = "add OSDs, or delete data"
 
-// FitsBelowNearfull is the part of Fits that keeps the other OSDs below the nearfull ratio without the OSDs in set. It
-// ignores pools that then lack a failure domain, because their data does not move. The estimate is an average, which
+// FitsBelowNearfull is the part of Fits that checks that the other OSDs stay below the nearfull ratio. It ignores pools that
+// lack a failure domain without the leaving OSDs, because their data does not move. The estimate is an average, which
 // single OSDs exceed; see Overfilled.
-func (c Model) FitsBelowNearfull(set []int) (why, hint string) {
+func (c Model) FitsBelowNearfull(leaving []int) (why, hint string) {
 	c = c.indexed()
-	leaves := func(id int) bool { return slices.Contains(set, id) }
+	leaves := func(id int) bool { return slices.Contains(leaving, id) }
 	usage := 0.0
 	for _, pool := range c.Map.Pools {
 		for _, spread := range c.spreads(pool) {
-			_, remaining := c.domainsWithout(spread, set)
+			_, remaining := c.domainsWithout(spread, leaving)
 			if len(remaining) >= spread.copies {
 				domainOf := func(id int) string { return c.domainOf(id, spread.root, spread.class, spread.domain) }
 				usage = max(usage, c.usageWithout(leaves, spread.copies, domainOf))
@@ -76,43 +79,44 @@ func (c Model) FitsBelowNearfull(set []int) (why, hint string) {
 	return fmt.Sprintf("the OSDs that take the data would be %.0f%% full, above the nearfull ratio of %.0f%%", 100*usage, 100*c.drainLimit()), addSpace
 }
 
-// Overfilled returns which OSD the drain of the OSDs in set takes past the nearfull ratio, or "". remapped holds the
-// cluster's remapped PGs. Unlike Fits, it knows where CRUSH puts each PG, but only once the OSDs to drain are out. It needs
-// only the model's Map and Usage.
-func (c Model) Overfilled(set []int, remapped []pg.PG) string {
+// Overfilled describes the first OSD that the drain of the leaving OSDs takes past the nearfull ratio, or returns "". Unlike
+// Fits, it knows where CRUSH puts each PG, but only once the leaving OSDs are out. It needs only the model's Map and Usage.
+//
+// remapped holds the cluster's remapped PGs. A PG's Acting OSDs hold it now, and its Up OSDs will hold it after the backfill.
+func (c Model) Overfilled(leaving []int, remapped []pg.PG) string {
 	c = c.indexed()
-	inSet := func(id int) bool { return slices.Contains(set, id) }
+	isLeaving := func(id int) bool { return slices.Contains(leaving, id) }
 
 	// Drains that each fit can overfill an OSD together, so the PGs of every OSD that is out count. A backfill that is under
 	// way counts in full, although a part of it is in the OSD's usage already.
 	incomingKiB := map[int]int64{}
-	takesFromSet := map[int]bool{}
-	for _, p := range remapped {
-		// A PG that is undersized may have lost its copy on the set while those OSDs were down.
-		leavesSet := slices.ContainsFunc(p.Acting, inSet) || p.Has("undersized")
-		if !leavesSet && !slices.ContainsFunc(p.Acting, c.isOut) {
+	getsDrainedData := map[int]bool{}
+	for _, group := range remapped {
+		// A PG that is undersized may have lost its copy on a leaving OSD while that OSD was down.
+		inThisDrain := slices.ContainsFunc(group.Acting, isLeaving) || group.Has("undersized")
+		if !inThisDrain && !slices.ContainsFunc(group.Acting, c.isOut) {
 			continue
 		}
 
-		for _, id := range p.Up {
-			if slices.Contains(p.Acting, id) {
+		for _, id := range group.Up {
+			if slices.Contains(group.Acting, id) {
 				continue
 			}
-			takesFromSet[id] = takesFromSet[id] || (leavesSet && c.CopyKiB(p) > 0)
+			getsDrainedData[id] = getsDrainedData[id] || (inThisDrain && c.CopyKiB(group) > 0)
 
-			// A missing copy may be that of an OSD which has just returned, and still has most of the data. So only a PG with
-			// all its copies is counted in advance. Any other shows in the OSD's usage as it arrives.
-			if !p.Has("undersized") {
-				incomingKiB[id] += c.CopyKiB(p)
+			// An undersized PG may be going to an OSD that has just returned, and still has most of its data. So only a PG with
+			// all its copies is counted in advance. The data of any other PG shows in the OSD's usage as it arrives.
+			if !group.Has("undersized") {
+				incomingKiB[id] += c.CopyKiB(group)
 			}
 		}
 	}
 
-	// Ending this drain helps only an OSD that gets data from it.
-	for _, n := range c.Usage.Nodes {
-		usage := float64(n.KBUsed+incomingKiB[n.ID]) / float64(max(n.KB, 1))
-		if takesFromSet[n.ID] && n.KB > 0 && usage > c.drainLimit() {
-			return fmt.Sprintf("the drain would make %s %.0f%% full, above the nearfull ratio of %.0f%%", ceph.OSDName(n.ID), 100*usage, 100*c.drainLimit())
+	// Only an OSD that gets data from this drain is reported, because stopping the drain would not help any other.
+	for _, osd := range c.Usage.Nodes {
+		usage := float64(osd.KBUsed+incomingKiB[osd.ID]) / float64(max(osd.KB, 1))
+		if getsDrainedData[osd.ID] && osd.KB > 0 && usage > c.drainLimit() {
+			return fmt.Sprintf("the drain would make %s %.0f%% full, above the nearfull ratio of %.0f%%", ceph.OSDName(osd.ID), 100*usage, 100*c.drainLimit())
 		}
 	}
 	return ""
@@ -131,9 +135,9 @@ func (c Model) CopyKiB(group pg.PG) int64 {
 	return group.Objects.Bytes / 1024 / int64(max(shards, 1))
 }
 
-// domainsWithout returns the data of the OSDs in set, and the free space of the other OSDs that take data. Both are in KiB,
-// by failure domain.
-func (c Model) domainsWithout(spread spread, set []int) (toMove, remaining map[string]int64) {
+// domainsWithout returns the data of the leaving OSDs, and the free space of the other OSDs that take data. Both are in KiB,
+// by failure domain. A domain is in remaining even if it is full, so len(remaining) is the number of domains left.
+func (c Model) domainsWithout(spread spread, leaving []int) (toMove, remaining map[string]int64) {
 	toMove = map[string]int64{}
 	remaining = map[string]int64{}
 	for _, osd := range c.Map.OSDs {
@@ -141,7 +145,7 @@ func (c Model) domainsWithout(spread spread, set []int) (toMove, remaining map[s
 		if domain == "" {
 			continue
 		}
-		if slices.Contains(set, osd.ID) {
+		if slices.Contains(leaving, osd.ID) {
 			toMove[domain] += c.toMoveKiB(osd.ID)
 			continue
 		}
@@ -152,11 +156,12 @@ func (c Model) domainsWithout(spread spread, set []int) (toMove, remaining map[s
 	return toMove, remaining
 }
 
-// fitsFailureDomains checks that a pool has as many failure domains as copies without the set, and room in them.
-func (c Model) fitsFailureDomains(spread spread, set []int) (why, hint string) {
-	toMove, remaining := c.domainsWithout(spread, set)
+// fitsFailureDomains checks that a spread still has a failure domain for each copy without the leaving OSDs. If it has no
+// domain to spare, it also checks that each domain has room for the data of its own leaving OSDs.
+func (c Model) fitsFailureDomains(spread spread, leaving []int) (why, hint string) {
+	toMove, remaining := c.domainsWithout(spread, leaving)
 	if len(toMove) == 0 {
-		return "", "" // the pool does not use the set
+		return "", "" // the pool does not use the leaving OSDs
 	}
 
 	if len(remaining) < spread.copies {
@@ -166,7 +171,7 @@ func (c Model) fitsFailureDomains(spread spread, set []int) (why, hint string) {
 		why = fmt.Sprintf("pool %s keeps %d copies in different failure domains of type %s, and without it only %d are left",
 			spread.name, spread.copies, spread.domain, len(remaining))
 
-		// If the pool lacks a failure domain even with the set, another OSD beside it would not help.
+		// If the pool lacks a failure domain even with the leaving OSDs, another OSD in their domain would not help.
 		if all := len(sets.KeySet(remaining).Union(sets.KeySet(toMove))); all < spread.copies {
 			return why, fmt.Sprintf("the pool needs %d more: add a %s with OSDs, bring back one whose OSDs are out, or lower the size of a replicated pool",
 				spread.copies-len(remaining), spread.domain)
@@ -174,6 +179,7 @@ func (c Model) fitsFailureDomains(spread spread, set []int) (why, hint string) {
 		return why, fmt.Sprintf("add a %s with OSDs, or another OSD to the same %s", spread.domain, spread.domain)
 	}
 
+	// With a domain to spare, the data can go to other domains, and the other checks of Fits judge the room.
 	if len(remaining) > spread.copies || spread.domain == "osd" {
 		return "", ""
 	}
@@ -190,11 +196,15 @@ func (c Model) fitsFailureDomains(spread spread, set []int) (why, hint string) {
 	return "", ""
 }
 
-// Shrink is Fits for OSDs that will not return, with a forecast for the OSD id.
+// Shrink is Fits for OSDs that are removed for good. The forecast has the data that moves off the OSD id, and the usage
+// after all leaving OSDs are gone.
 func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast, why, hint string) {
 	c = c.indexed()
 	leaves := func(id int) bool { return slices.Contains(leaving, id) }
-	usage := c.usageWithout(leaves, 0, func(int) string { return "cluster" })
+
+	// The forecast is the cluster's average usage, or that of the fullest failure domain of any pool if that is higher.
+	const averageOfAll = 0
+	usage := c.usageWithout(leaves, averageOfAll, func(int) string { return "cluster" })
 	for _, pool := range c.Map.Pools {
 		for _, spread := range c.spreads(pool) {
 			domainOf := func(id int) string { return c.domainOf(id, spread.root, spread.class, spread.domain) }
@@ -203,7 +213,8 @@ func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast
 	}
 	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.toMoveKiB(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
 
-	// Even OSDs that are out move data when they are purged, because the weight of their host changes.
+	// Fits skips FitsBelowNearfull if all leaving OSDs are out. A removal needs that check even then: purging an OSD changes
+	// the weight of its host, which moves data again.
 	why, hint = c.Fits(leaving)
 	if why == "" {
 		why, hint = c.FitsBelowNearfull(leaving)
@@ -211,11 +222,11 @@ func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast
 	return forecast, why, hint
 }
 
-// fitsFreeSpace checks that the set's data fits into the total free space of the other OSDs.
-func (c Model) fitsFreeSpace(set []int) (why, hint string) {
+// fitsFreeSpace checks that the data of the leaving OSDs fits into the total free space of the other OSDs.
+func (c Model) fitsFreeSpace(leaving []int) (why, hint string) {
 	var need, free int64
 	for _, osd := range c.Map.OSDs {
-		if slices.Contains(set, osd.ID) {
+		if slices.Contains(leaving, osd.ID) {
 			need += c.toMoveKiB(osd.ID)
 		} else if c.takesData(osd) {
 			free += c.freeKiB(osd.ID)
@@ -236,9 +247,9 @@ func (c Model) freeKiB(id int) int64 {
 	return max(int64(float64(c.sizeKiB(id))*c.drainLimit())-c.osds[id].usage.KBUsed, 0)
 }
 
-// Turn returns why the OSDs in mine must wait for capacity before they are marked out, or "".
-// ahead lists the unfinished replacements that precede them, in request order.
-func (c Model) Turn(mine, ahead []int) string {
+// Turn returns why the requested OSDs must wait for capacity before they are marked out, or "" if it is their turn.
+// ahead lists the OSDs of the unfinished replacements that were requested earlier, in request order.
+func (c Model) Turn(requested, ahead []int) string {
 	c = c.indexed()
 
 	// draining holds the OSDs of ahead that are draining, or can start to.
@@ -250,7 +261,7 @@ func (c Model) Turn(mine, ahead []int) string {
 		}
 	}
 
-	why, _ := c.Fits(append(slices.Clone(draining), mine...))
+	why, _ := c.Fits(append(slices.Clone(draining), requested...))
 	if why == "" {
 		return ""
 	}

@@ -8,9 +8,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
+// The cases are in testdata/estimates.txt. Each one edits the facts below, and gives the expected result.
 func TestEstimates(t *testing.T) {
 	type facts struct {
 		Model
+		// Ask is "Move" to move osd.3 to the host of osd.0. Otherwise the result is the usage of osd.0 on a new disk of the
+		// same size, in percent, for each spread.
 		Ask      string
 		DF       status.DF
 		Degraded float64

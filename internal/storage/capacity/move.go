@@ -16,7 +16,8 @@ import (
 //
 // A pool that is left with fewer failure domains than copies is no obstacle, because no OSD gets more than one copy.
 func (c Model) Move(locations map[int]map[string]string, df status.DF) (why string) {
-	// An OSD that Ceph has marked out while its disk was away comes back in when it starts, in either location.
+	// before and after are the model with the OSDs in their old and their new locations. The OSDs count as in for both,
+	// because an OSD that Ceph has marked out while its disk was away comes back in when it starts.
 	before := c.indexed()
 	before.osds = maps.Clone(before.osds)
 	after := before
@@ -30,29 +31,31 @@ func (c Model) Move(locations map[int]map[string]string, df status.DF) (why stri
 	}
 
 	limit := cmp.Or(c.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
-	had := before.expectedKiB(df)
-	gets := after.expectedKiB(df)
+	kibBefore := before.expectedKiB(df)
+	kibAfter := after.expectedKiB(df)
 
-	// While a pool lacks a failure domain, OSDs keep the copies that CRUSH cannot place. They need not get those again.
+	// While a pool lacks a failure domain, OSDs keep the copies that CRUSH cannot place, and so hold more than expected.
+	// That data is on them already, and must not count as a gain.
 	keepsExtraCopies := slices.ContainsFunc(c.Map.Pools, func(p cephosd.Pool) bool {
 		_, lacking := before.Shortage(p)
 		return lacking
 	})
 	if keepsExtraCopies {
-		for id := range had {
-			had[id] = max(had[id], float64(before.osds[id].usage.KBUsedData))
+		for id := range kibBefore {
+			kibBefore[id] = max(kibBefore[id], float64(before.osds[id].usage.KBUsedData))
 		}
 	}
 
-	for _, id := range slices.Sorted(maps.Keys(gets)) {
+	for _, id := range slices.Sorted(maps.Keys(kibAfter)) {
 		osd := after.osds[id]
 		// Ceph reports no size for an OSD that is down and out. Its weight is the size in TiB.
 		size := cmp.Or(float64(osd.usage.KB), osd.node.CrushWeight*(1<<30))
-		gain := gets[id] - had[id]
+		gain := kibAfter[id] - kibBefore[id]
 
-		// The gain is added to the present usage, which includes BlueStore's overhead and the unevenness of CRUSH.
+		// The gain is added to the present usage, which includes BlueStore's overhead and the unevenness of CRUSH. A gain below
+		// a thousandth of the disk does not count.
 		const negligible = 0.001
-		usage := max(gets[id], float64(osd.usage.KBUsed)+gain) / size
+		usage := max(kibAfter[id], float64(osd.usage.KBUsed)+gain) / size
 		if gain/size > negligible && usage > limit {
 			return fmt.Sprintf("%s would become %.0f%% full, above the nearfull ratio of %.0f%%", ceph.OSDName(id), 100*usage, 100*limit)
 		}
@@ -69,7 +72,8 @@ func (c Model) expectedKiB(df status.DF) map[int]float64 {
 			continue // just created
 		}
 
-		// The spreads of a stretched pool describe the same copies twice, so they are not added up.
+		// A stretched pool has one spread across the zones and one within each zone, which describe the same copies. So an
+		// OSD gets the largest of its shares, and not their sum.
 		copies := map[int]float64{}
 		for _, spread := range c.spreads(pool) {
 			for id, share := range c.copiesByOSD(spread) {
@@ -93,7 +97,7 @@ func copyKiB(pool cephosd.Pool, df status.DF) (float64, bool) {
 	usage := df.Pools[i]
 	bytes := float64(usage.Stats.Used) / float64(max(pool.Size, 1))
 
-	// The raw usage leaves out the copies that are missing at the moment.
+	// The raw usage leaves out the copies that are missing at the moment. In a replicated pool, Stored is a whole copy anyway.
 	const replicated = 1
 	if pool.Type == replicated {
 		bytes = max(bytes, float64(usage.Stats.Stored))

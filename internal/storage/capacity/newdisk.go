@@ -10,8 +10,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 )
 
-// minorPool is the part of all data below which a pool is left out of an estimate. Each estimate assumes that all data
-// follows the pool's rule, which is far from true for a pool such as .mgr.
+// This file decides whether a replacement disk is large enough, by estimating how full the OSDs get with its size.
+
+// minorPool is the share of the cluster's data below which a pool is left out of the estimates. The estimate for a pool
+// assumes that all data on its OSDs follows the pool's rule, which is far from true for a tiny pool such as .mgr.
 const minorPool = 0.01
 
 // unevenPGs is by how many PGs an OSD may exceed its share. It is the default of upmap_max_deviation, below which Ceph's
@@ -27,10 +29,12 @@ type Size struct {
 
 // Filling estimates how full the OSDs get once some of them are recreated with another size.
 type Filling struct {
-	model   Model
-	old     map[int]Size
+	model Model
+	// old holds the former sizes of the OSDs that are recreated, by ID.
+	old map[int]Size
+	// spreads are the majorSpreads that put data on those OSDs.
 	spreads []spread
-	// data holds the raw data of each spread, in KiB.
+	// data holds the raw data of the spread with the same index, in KiB.
 	data []float64
 	// largestPG is the size of one copy of a PG, in KiB, in the pool where that is largest.
 	largestPG float64
@@ -79,7 +83,7 @@ func (c Model) largestPGKiB(df status.DF) float64 {
 	return largest
 }
 
-// majorSpreads returns the distinct spreads of the pools that are not minor.
+// majorSpreads returns the distinct spreads of the pools that hold at least the share minorPool of the data.
 func (c Model) majorSpreads(df status.DF) []spread {
 	stored := map[int]float64{}
 	var total float64
@@ -91,7 +95,7 @@ func (c Model) majorSpreads(df status.DF) []spread {
 	var spreads []spread
 	for _, p := range c.Map.Pools {
 		for _, s := range c.spreads(p) {
-			s.name = ""
+			s.name = "" // so that pools with the same rule and size count once
 			if stored[p.ID] >= minorPool*total && !slices.Contains(spreads, s) {
 				spreads = append(spreads, s)
 			}
@@ -100,11 +104,12 @@ func (c Model) majorSpreads(df status.DF) []spread {
 	return spreads
 }
 
-// dataOf returns the KiB that the OSDs of a spread hold once nothing is missing.
+// dataOf returns the KiB that the OSDs of a spread hold once all copies are restored. missing is the size of the cluster's
+// missing copies, in KiB.
 func (f Filling) dataOf(s spread, missing float64) float64 {
 	byDomain := map[string]float64{}
 	for id, domain := range f.takers(s) {
-		byDomain[domain] += 0
+		byDomain[domain] += 0 // a domain counts even if none of its OSDs runs
 		if f.model.running(id) {
 			byDomain[domain] += float64(f.model.osds[id].usage.KBUsed)
 		}
@@ -116,15 +121,15 @@ func (f Filling) dataOf(s spread, missing float64) float64 {
 		largest = max(largest, used)
 	}
 
-	// If each domain has one copy, a complete domain gives the answer. That is more exact, because Ceph counts missing copies in
-	// objects and not in bytes.
+	// With as many domains as copies, each domain holds one whole copy, so the fullest domain shows the size of a copy. That
+	// is more exact than the total, because Ceph counts missing copies in objects and not in bytes.
 	if len(byDomain) == s.copies && s.copies > 1 {
 		return largest * float64(s.copies)
 	}
 	return total
 }
 
-// takers returns the failure domains of the OSDs that will hold a spread's data, by ID.
+// takers returns the OSDs that will hold a spread's data, as a map from their IDs to their failure domains.
 func (f Filling) takers(s spread) map[int]string {
 	domains := map[int]string{}
 	for _, o := range f.model.Map.OSDs {
@@ -137,9 +142,11 @@ func (f Filling) takers(s spread) map[int]string {
 	return domains
 }
 
-// Fits reports whether the new sizes take no OSD past the nearfull ratio. That includes the OSDs that get what a smaller
-// disk no longer takes. An OSD may stay past the ratio if it gets no fuller than with the old sizes, or a cluster that is
-// nearly full could not get its missing copies back.
+// Fits reports whether the new sizes take no OSD past the nearfull ratio. That includes the OSDs that get the data which a
+// smaller disk no longer takes.
+//
+// An OSD may be past the ratio if it gets no fuller than with the old sizes. Otherwise a cluster that is nearly full could
+// never replace a disk to get its missing copies back.
 func (f Filling) Fits(sizes map[int]Size) bool {
 	const rounding = 1e-6
 	limit := f.model.drainLimit()
@@ -148,8 +155,8 @@ func (f Filling) Fits(sizes map[int]Size) bool {
 		before := f.usage(s, f.data[i], f.old)
 		after := f.usage(s, f.data[i], sizes)
 
-		// A few PGs more than its share can fill a small disk. But a lower weight only takes PGs away from an OSD, so it gets at
-		// most what it had.
+		// CRUSH is uneven, and a few PGs more than its share can fill a small disk, so the new disks get a margin for that. The
+		// margin ends at the data of the old disk, because a lower weight only takes PGs away from an OSD.
 		for id, size := range sizes {
 			if _, takesData := after[id]; !takesData {
 				continue
@@ -168,7 +175,8 @@ func (f Filling) Fits(sizes map[int]Size) bool {
 	return true
 }
 
-// usage returns how full each OSD of a spread gets, 0 to 1 or more. sizes overrides what Ceph reports.
+// usage returns, by ID, how full each OSD of a spread gets with data KiB in total, 0 to 1 or more. sizes overrides what
+// Ceph reports.
 func (f Filling) usage(s spread, data float64, sizes map[int]Size) map[int]float64 {
 	sizeOf := func(id int) Size {
 		if size, ok := sizes[id]; ok {

@@ -7,36 +7,38 @@ import (
 )
 
 func TestNewDiskFits(t *testing.T) {
-	one := func(used int64) Model { return hostsOf(3, []int64{used}, []int64{used}, []int64{used}) }
-	two := func(used int64) Model {
+	oneOSDPerHost := func(used int64) Model { return hostsOf(3, []int64{used}, []int64{used}, []int64{used}) }
+	twoOSDsPerHost := func(used int64) Model {
 		return hostsOf(3, []int64{used, used}, []int64{used, used}, []int64{used, used})
 	}
-	five := hostsOf(3, []int64{75}, []int64{75}, []int64{75}, []int64{75}, []int64{75})
+	fiveHosts := hostsOf(3, []int64{75}, []int64{75}, []int64{75}, []int64{75}, []int64{75})
 
 	// osd.0 had 100 GiB and the weight 1, and is dead.
 	for name, c := range map[string]struct {
-		model       Model
-		degraded    float64
+		model Model
+		// degraded is the share of all copies that was lost with osd.0.
+		degraded float64
+		// gib and weight describe the new disk.
 		gib, weight float64
 		want        bool
 	}{
-		"slightly smaller":                      {one(70), 1. / 3, 96, 0.96, true},
-		"slightly smaller, and then nearfull":   {one(83), 1. / 3, 96, 0.96, false},
-		"half the size, and nearly empty":       {one(20), 1. / 3, 50, 0.5, true},
-		"half the size":                         {one(70), 1. / 3, 50, 0.5, false},
-		"nearfull anyway, and no fuller":        {one(88), 1. / 3, 100, 1, true},
-		"its host still has room":               {two(60), 1. / 6, 50, 0.5, true},
-		"its host would be nearfull":            {two(70), 1. / 6, 50, 0.5, false},
-		"a weight that the user has set stays":  {two(60), 1. / 6, 50, 1, false},
-		"the other hosts take over the rest":    {five, 0.2, 60, 0.6, true},
-		"the other hosts would become nearfull": {five, 0.2, 20, 0.2, false},
+		"slightly smaller":                      {model: oneOSDPerHost(70), degraded: 1. / 3, gib: 96, weight: 0.96, want: true},
+		"slightly smaller, and then nearfull":   {model: oneOSDPerHost(83), degraded: 1. / 3, gib: 96, weight: 0.96, want: false},
+		"half the size, and nearly empty":       {model: oneOSDPerHost(20), degraded: 1. / 3, gib: 50, weight: 0.5, want: true},
+		"half the size":                         {model: oneOSDPerHost(70), degraded: 1. / 3, gib: 50, weight: 0.5, want: false},
+		"nearfull anyway, and no fuller":        {model: oneOSDPerHost(88), degraded: 1. / 3, gib: 100, weight: 1, want: true},
+		"its host still has room":               {model: twoOSDsPerHost(60), degraded: 1. / 6, gib: 50, weight: 0.5, want: true},
+		"its host would be nearfull":            {model: twoOSDsPerHost(70), degraded: 1. / 6, gib: 50, weight: 0.5, want: false},
+		"a weight that the user has set stays":  {model: twoOSDsPerHost(60), degraded: 1. / 6, gib: 50, weight: 1, want: false},
+		"the other hosts take over the rest":    {model: fiveHosts, degraded: 0.2, gib: 60, weight: 0.6, want: true},
+		"the other hosts would become nearfull": {model: fiveHosts, degraded: 0.2, gib: 20, weight: 0.2, want: false},
 	} {
 		c.model.Map.OSDs[0].Up = false
 		c.model.Usage.Nodes[0].KB = 0
 		c.model.Usage.Nodes[0].KBUsed = 0
 
-		filling, err := c.model.FillingOf(map[int]Size{0: {KiB: 100 << 20, Weight: 1}}, status.DF{}, c.degraded)
-		if got := filling.Fits(map[int]Size{0: {KiB: c.gib * (1 << 20), Weight: c.weight}}); err != nil || got != c.want {
+		filling, err := c.model.FillingOf(map[int]Size{0: {KiB: 100 * gibInKiB, Weight: 1}}, status.DF{}, c.degraded)
+		if got := filling.Fits(map[int]Size{0: {KiB: c.gib * gibInKiB, Weight: c.weight}}); err != nil || got != c.want {
 			t.Errorf("%s: Fits = %t, %v, want %t", name, got, err, c.want)
 		}
 	}
@@ -72,11 +74,11 @@ func TestSmallerDiskNeedsRoomForUnevenPGs(t *testing.T) {
 		pool.Stats.Stored = 110 << 30
 		pool.Stats.Used = 330 << 30
 
-		filling, err := model.FillingOf(map[int]Size{0: {KiB: 100 << 20, Weight: 1}}, status.DF{Pools: []status.PoolDF{pool}}, 1./6)
+		filling, err := model.FillingOf(map[int]Size{0: {KiB: 100 * gibInKiB, Weight: 1}}, status.DF{Pools: []status.PoolDF{pool}}, 1./6)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := filling.Fits(map[int]Size{0: {KiB: c.gib * (1 << 20), Weight: c.gib / 100}})
+		got := filling.Fits(map[int]Size{0: {KiB: c.gib * gibInKiB, Weight: c.gib / 100}})
 		if got != c.want {
 			t.Errorf("%s: Fits = %t, want %t", c.name, got, c.want)
 		}

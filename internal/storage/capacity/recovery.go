@@ -11,6 +11,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 )
 
+// This file has the figures that the kubectl plugin shows: the raw capacity, the usable space of each pool, and whether a
+// pool could recover from the loss of a failure domain.
+
 // Raw is the size of all OSDs, in bytes.
 type Raw struct {
 	Total, Used, Free int64
@@ -34,6 +37,7 @@ func (c Model) Raw() Raw {
 	return raw
 }
 
+// running reports whether an OSD is up and in.
 func (c Model) running(id int) bool { return !c.osds[id].out && !c.osds[id].down }
 
 // Pool says what a pool can hold, in bytes as clients see them. Pools on the same OSDs share Free.
@@ -46,14 +50,18 @@ type Pool struct {
 
 // Recovery says whether Ceph could restore a pool's redundancy without its largest failure domain.
 type Recovery struct {
+	// Possible is true if enough failure domains would remain, and they have room for the data.
 	Possible bool `json:"possible"`
 	// Single is true for a pool with one replica.
 	Single bool `json:"single,omitempty"`
-	// Domain is the largest, such as "host node1". Of the Domains that have a running OSD, the pool needs Needed.
-	Domain  string `json:"domain"`
-	Domains int    `json:"domains"`
-	Needed  int    `json:"needed"`
-	// Fill is how full the fullest remaining domain would be, if there are enough. Backfill stops at Limit.
+	// Domain names the largest failure domain, such as "host node1". It is only the type, such as "host", if the pool
+	// has no domain to spare.
+	Domain string `json:"domain"`
+	// Domains counts the failure domains with a running OSD, and Needed is how many the pool needs.
+	Domains int `json:"domains"`
+	Needed  int `json:"needed"`
+	// Fill is the usage, 0 to 1 or more, of the fullest remaining domain, if enough domains remain. Limit is the usage at
+	// which backfill stops.
 	Fill  float64 `json:"fill,omitempty"`
 	Limit float64 `json:"limit"`
 }
@@ -90,6 +98,8 @@ func Worse(a, b Recovery) int {
 // classes, the full ratio and the fullest OSD, but not for failure domains.
 func (c Model) Pools(df status.DF) []Pool {
 	c = c.indexed()
+
+	// Pools with the same rule and size have the same estimates, which are computed once.
 	type layout struct{ rule, size int }
 	recoveries := map[layout]Recovery{}
 	usableShares := map[layout]float64{}
@@ -122,7 +132,7 @@ func (c Model) Pools(df status.DF) []Pool {
 	return pools
 }
 
-// recovery returns the worst of the parts of a pool's rule.
+// recovery returns the worst Recovery among a pool's spreads.
 func (c Model) recovery(pool cephosd.Pool) Recovery {
 	var parts []Recovery
 	for _, spread := range c.spreads(pool) {
@@ -140,7 +150,8 @@ func (c Model) recovery(pool cephosd.Pool) Recovery {
 	return worst
 }
 
-// recoveryOf estimates the usage without the largest failure domain and the OSDs that are down already.
+// recoveryOf estimates the usage of a spread after the loss of its largest failure domain. OSDs that are already down or
+// out count as lost too.
 func (c Model) recoveryOf(spread spread) Recovery {
 	domainOf := func(id int) string { return c.domainOf(id, spread.root, spread.class, spread.domain) }
 	sizes := map[string]float64{}

@@ -9,34 +9,35 @@ import (
 )
 
 // largeCluster has ten OSDs per host, and ten pools.
-func largeCluster(osds int) (c Model) {
+func largeCluster(osds int) (model Model) {
 	root := cephosd.Node{ID: -1, Name: "default", Type: "root"}
 	for first := 0; first < osds; first += 10 {
 		host := cephosd.Node{ID: -2 - first, Name: fmt.Sprint("host", first), Type: "host"}
 		for id := first; id < first+10; id++ {
 			host.Children = append(host.Children, id)
-			c.Map.OSDs = append(c.Map.OSDs, cephosd.OSD{ID: id, In: true})
-			c.Tree.Nodes = append(c.Tree.Nodes, cephosd.Node{ID: id, Name: fmt.Sprint("osd.", id), Type: "osd", CrushWeight: 1})
-			c.Usage.Nodes = append(c.Usage.Nodes, cephosd.NodeUsage{ID: id, KB: 1 << 30, KBUsed: 1 << 28, KBUsedData: 1 << 28})
+			model.Map.OSDs = append(model.Map.OSDs, cephosd.OSD{ID: id, In: true})
+			model.Tree.Nodes = append(model.Tree.Nodes, cephosd.Node{ID: id, Name: fmt.Sprint("osd.", id), Type: "osd", CrushWeight: 1})
+			model.Usage.Nodes = append(model.Usage.Nodes, cephosd.NodeUsage{ID: id, KB: 1 << 30, KBUsed: 1 << 28, KBUsedData: 1 << 28})
 		}
 		root.Children = append(root.Children, host.ID)
-		c.Tree.Nodes = append(c.Tree.Nodes, host)
+		model.Tree.Nodes = append(model.Tree.Nodes, host)
 	}
-	c.Tree.Nodes = append(c.Tree.Nodes, root)
+	model.Tree.Nodes = append(model.Tree.Nodes, root)
 	for id := range 10 {
-		c.Map.Pools = append(c.Map.Pools, cephosd.Pool{ID: id, Size: 3, CrushRule: id})
-		c.Rules = append(c.Rules, crush.Rule{ID: id, Steps: []crush.Step{{Op: "take", ItemName: "default"}, {Op: "chooseleaf_firstn", Type: "host"}}})
+		model.Map.Pools = append(model.Map.Pools, cephosd.Pool{ID: id, Size: 3, CrushRule: id})
+		model.Rules = append(model.Rules, crush.Rule{ID: id, Steps: []crush.Step{{Op: "take", ItemName: "default"}, {Op: "chooseleaf_firstn", Type: "host"}}})
 	}
-	return c
+	return model
 }
 
+// Allocations stand in for the running time, because they do not depend on the machine.
 func TestCapacityCheckIsLinear(t *testing.T) {
 	allocations := func(osds int) float64 {
 		c := largeCluster(osds)
 		return testing.AllocsPerRun(1, func() { c.Shrink(0, []int{0}) })
 	}
 	if small, large := allocations(50), allocations(500); large > 12*small {
-		t.Errorf("%.0f allocations for 50 OSDs and %.0f for 500, want at most ten times as many", small, large)
+		t.Errorf("%.0f allocations for 50 OSDs and %.0f for 500, want about ten times as many, and at most twelve", small, large)
 	}
 }
 

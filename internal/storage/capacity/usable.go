@@ -19,9 +19,11 @@ func (c Model) usableShare(pool cephosd.Pool) float64 {
 	return share
 }
 
+// usableShareOf is usableShare for one spread. It returns 1 if there is nothing to correct, because an OSD is full or no
+// OSD has statistics.
 func (c Model) usableShareOf(spread spread) float64 {
 	var totalWeight float64
-	var takers []cephosd.NodeUsage
+	var inOSDs []cephosd.NodeUsage
 	weightOf := func(id int) float64 { return c.osds[id].node.CrushWeight }
 	domainOf := func(id int) string { return c.domainOf(id, spread.root, spread.class, spread.domain) }
 
@@ -32,16 +34,17 @@ func (c Model) usableShareOf(spread spread) float64 {
 		}
 		totalWeight += weightOf(osd.ID)
 		if !c.isOut(osd.ID) {
-			takers = append(takers, osd)
+			inOSDs = append(inOSDs, osd)
 			domainWeights[domainOf(osd.ID)] += weightOf(osd.ID)
 		}
 	}
 	domainShares := sharesOfData(domainWeights, spread.copies)
 
-	// Both estimates are the raw data at which the first OSD is full.
+	// Both estimates are the raw data that the pool can add until its first OSD is full. byWeight is Ceph's estimate. byDomain
+	// also allows for the failure domains, and for OSDs that are out.
 	byWeight := math.Inf(1)
 	byDomain := math.Inf(1)
-	for _, osd := range takers {
+	for _, osd := range inOSDs {
 		if osd.KB == 0 {
 			continue // The mgr has no statistics of this OSD yet.
 		}
@@ -58,7 +61,9 @@ func (c Model) usableShareOf(spread spread) float64 {
 	return byDomain / byWeight
 }
 
-// sharesOfData divides raw data among failure domains by their weights, except that no domain gets more than one of the copies.
+// sharesOfData returns each failure domain's share, 0 to 1, of a pool's raw data. Shares follow the weights, except that no
+// domain gets more than one of the copies. With three copies and the weights 3, 1, 1 and 1, the large domain gets 1/3 and
+// not 1/2, and each of the others gets 2/9.
 func sharesOfData(weights map[string]float64, copies int) map[string]float64 {
 	var weightLeft float64
 	for _, weight := range weights {
