@@ -33,8 +33,8 @@ func (r Resolver) Claims(ctx context.Context) (map[string]kit.Key, error) {
 	return claims, err
 }
 
-// Attached describes the cluster's volumes that are attached to a node, sorted. It misses those of a driver
-// without attachRequired.
+// Attached returns a sorted description of the cluster's volumes that are attached to a node, such as "PVC shop/data on n1".
+// It reads VolumeAttachments, and so misses the volumes of a driver without attachRequired.
 func (r Resolver) Attached(ctx context.Context) (found []string, err error) {
 	claims, err := r.Claims(ctx)
 	if err != nil {
@@ -43,8 +43,8 @@ func (r Resolver) Attached(ctx context.Context) (found []string, err error) {
 
 	err = kube.Each(ctx, r.Live, &storagev1.VolumeAttachmentList{}, func(attachment *storagev1.VolumeAttachment) {
 		name := ptr.Deref(attachment.Spec.Source.PersistentVolumeName, "")
-		claim, ours := claims[name]
-		if !ours {
+		claim, inThisCluster := claims[name]
+		if !inThisCluster {
 			return
 		}
 		if claim.Name != "" {

@@ -21,7 +21,8 @@ func (r Resolver) OwnClasses(ctx context.Context, cache client.Reader) (volumes.
 		return volumes.OwnClasses{}, fmt.Errorf("listing StorageClasses: %w", err)
 	}
 
-	// The other clusterIDs cost live reads, and most clusters have no class that needs them.
+	// The cluster's main clusterID is its namespace. Finding its other clusterIDs needs live reads, which are skipped if no
+	// Ceph StorageClass has another ID, as in most clusters.
 	hasOtherID := func(class storagev1.StorageClass) bool {
 		return volumes.DriverOf(class.Provisioner) != "" && class.Parameters["clusterID"] != r.Namespace
 	}

@@ -3,7 +3,7 @@
 // every edit that takes such a place away.
 //
 // Three rules apply to all kinds:
-//   - No annotation or preservation setting of a place overrides its consumers.
+//   - A consumer blocks the deletion of a place, whatever annotations or preservation settings the place has.
 //   - A consumer counts until it is gone, because its own teardown needs the place. No consumer waits
 //     for the deletion of a place that it uses, so deleting everything at once finishes.
 //   - Everything is read live, and a failed read is an error.
@@ -55,7 +55,7 @@ type Place struct {
 	storage, name string
 }
 
-// Cluster is the whole cluster. Its consumers are volumes; resources are its kit.Dependents.
+// Cluster is the whole cluster. Only volumes count as its consumers; kit.Dependents covers the resources that depend on it.
 func Cluster() Place { return Place{kind: inCluster} }
 
 // Profile is the ClientProfile through which volumes reach their storage.
@@ -73,13 +73,17 @@ func Pools(names ...string) (places []Place) {
 }
 
 // RadosNamespace is an RBD namespace of a pool.
-func RadosNamespace(pool, name string) Place { return Place{inRadosNamespace, pool, name} }
+func RadosNamespace(pool, name string) Place {
+	return Place{kind: inRadosNamespace, storage: pool, name: name}
+}
 
 // Filesystem is a CephFS, without its pools.
 func Filesystem(name string) Place { return Place{kind: inFilesystem, storage: name} }
 
 // Group is a subvolume group.
-func Group(filesystem, name string) Place { return Place{inGroup, filesystem, name} }
+func Group(filesystem, name string) Place {
+	return Place{kind: inGroup, storage: filesystem, name: name}
+}
 
 // NFSCluster is the servers of a CephNFS.
 func NFSCluster(name string) Place { return Place{kind: inNFSCluster, name: name} }
@@ -101,7 +105,7 @@ func (p Place) usedAs(used Place) bool {
 	return used == p
 }
 
-// directory returns the places that a directory of a filesystem is in.
+// directory returns the places that a directory is in: its filesystem and, for a path below /volumes/GROUP, that subvolume group.
 func directory(filesystem, dir string) []Place {
 	places := []Place{Filesystem(filesystem)}
 	if below, ok := strings.CutPrefix(path.Join("/", dir), "/volumes/"); ok {
@@ -111,7 +115,8 @@ func directory(filesystem, dir string) []Place {
 	return places
 }
 
-// deletedPVC is the Kind of a volume that is kept for undelete. Deleting its PersistentVolume would leave its data.
+// deletedPVC is the Kind of a volume whose PVC is deleted, and which is kept for undelete. It is not called a PersistentVolume,
+// because a user who deleted that object would leave the data behind in Ceph.
 const deletedPVC = "deleted PVC"
 
 // Consumer is something that uses places. Name has the namespace of a namespaced object.
@@ -160,8 +165,9 @@ func (l List) Without(obj kit.Object) List {
 	return slices.DeleteFunc(slices.Clone(l), func(c Consumer) bool { return c.Kind+" "+c.Name == kit.Name(obj) })
 }
 
-// MountingExport returns the volumes that mount an NFS export, a directory in it, or a directory above it.
+// MountingExport returns the volumes that mount the NFS export at pseudoPath, a directory in it, or a directory above it.
 func (l List) MountingExport(pseudoPath string) List {
+	// contains reports whether other is dir, or is below it.
 	contains := func(dir, other string) bool {
 		return strings.HasPrefix(path.Join("/", other)+"/", strings.TrimSuffix(path.Join("/", dir), "/")+"/")
 	}
@@ -176,7 +182,7 @@ func (l List) sorted() List {
 	return l
 }
 
-// Blockers returns the consumers as blockers of a deletion.
+// Blockers returns the consumers as blockers of a deletion, with one entry for each kind.
 func (l List) Blockers() (blockers kit.Blockers) {
 	var names []string
 	for i, consumer := range l {
@@ -251,7 +257,7 @@ func (r Resolver) Find(ctx context.Context, places ...Place) (found List, err er
 		add(kit.KindOf(obj), path.Join(obj.GetNamespace(), obj.GetName()), used...)
 	}
 
-	// Resources use only pools and filesystems, so they are not read for any other place.
+	// Custom resources, such as object stores, use only pools and filesystems. They are not read for any other place.
 	anyInCephFS := slices.ContainsFunc(places, Place.inCephFS)
 	anyPool := slices.ContainsFunc(places, func(p Place) bool { return p.kind == inPool })
 	if anyInCephFS || anyPool {
@@ -272,6 +278,7 @@ func (r Resolver) Find(ctx context.Context, places ...Place) (found List, err er
 		}
 	}
 
+	// Volumes can use every kind of place, so they are always read.
 	routes, err := r.routes(ctx)
 	if err != nil {
 		return nil, err

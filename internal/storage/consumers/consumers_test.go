@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 )
 
+// parse returns an object with a name and a spec, which is a YAML mapping without its braces.
 func parse[T any](name, spec string) *T {
 	obj := new(T)
 	if err := yaml.UnmarshalStrict(fmt.Appendf(nil, "{metadata: {name: %s}, spec: {%s}}", name, spec), obj); err != nil {
@@ -27,22 +28,27 @@ func parse[T any](name, spec string) *T {
 	return obj
 }
 
+// volume returns a PersistentVolume of a Ceph CSI driver such as "rbd". attributes is a YAML mapping without its braces.
 func volume(name, driver, attributes string) kit.Object {
 	return parse[corev1.PersistentVolume](name, "csi: {driver: rook-ceph."+driver+".csi.ceph.com, volumeAttributes: {"+attributes+"}}")
 }
 
+// newResolver returns a Resolver for the cluster "rook-ceph", which has a consumer of every kind.
 func newResolver(t *testing.T) (consumers.Resolver, *childtest.Fixture) {
-	f := childtest.New(t)
+	fixture := childtest.New(t)
 	for _, obj := range []kit.Object{
+		// The clusterID "tenant" leads to this cluster, and "theirs" to another one. "peer" is mapped to both.
 		parse[csiv1.ClientProfile]("tenant", "cephConnectionRef: {name: rook-ceph}, rbd: {radosNamespace: a}, cephFs: {subVolumeGroup: g}"),
 		parse[csiv1.ClientProfile]("theirs", "cephConnectionRef: {name: another}"),
 		parse[csiv1.ClientProfileMapping]("dr", "mappings: [{localClientProfile: peer, remoteClientProfile: tenant}, "+
 			"{localClientProfile: peer, remoteClientProfile: theirs}]"),
-		// These have lost their profiles, or never had them.
+
+		// These resources have no ClientProfile of their own. "thief" claims the clusterID of the other cluster's profile.
 		parse[cephv1.CephBlockPoolRadosNamespace]("lost", "blockPoolName: p, name: b, clusterID: lost-rbd"),
 		parse[cephv1.CephBlockPoolRadosNamespace]("thief", "blockPoolName: p, clusterID: theirs"),
 		parse[cephv1.CephFilesystemSubVolumeGroup]("lost", "filesystemName: fs2, name: h, clusterID: lost-fs"),
 
+		// Volumes. All but "foreign" and "in-tree" reach this cluster through their clusterID.
 		volume("ec", "rbd", "clusterID: rook-ceph, pool: meta, dataPool: ec"),
 		volume("zonal", "rbd", `clusterID: rook-ceph, pool: east, journalPool: journal,
 			topologyConstrainedPools: '[{"poolName":"east","dataPool":"east-ec"},{"poolName":"west","dataPool":"west-ec"}]'`),
@@ -58,6 +64,7 @@ func newResolver(t *testing.T) (consumers.Resolver, *childtest.Fixture) {
 		parse[corev1.PersistentVolume]("in-tree", "nfs: {server: rook-ceph-nfs-my-a.rook-ceph.svc, path: /}"),
 		volume("nvme", "nvmeof", `clusterID: rook-ceph, pool: nvme, nvmeofGatewayAddress: gw-a.rook-ceph.svc, listeners: '[{"hostname":"gw-b"}]'`),
 
+		// Resources that use pools or filesystems.
 		parse[cephv1.CephObjectStore]("s3", "sharedPools: {poolPlacements: [{name: x, storageClasses: [{name: COLD, dataPoolName: cold}]}]}"),
 		parse[cephv1.CephObjectStore]("member", "zone: {name: z}"),
 		parse[cephv1.CephObjectStore]("external", "gateway: {externalRgwEndpoints: [{hostname: h}]}"),
@@ -66,17 +73,21 @@ func newResolver(t *testing.T) (consumers.Resolver, *childtest.Fixture) {
 		parse[cephv1.CephNFS]("my", "exports: [{pseudoPath: /a, filesystemName: fs3, path: /volumes/declared}]"),
 		parse[cephv1.CephNVMeOFGateway]("gw", ""),
 	} {
-		f.Play(t, childtest.Create(obj))
+		fixture.Play(t, childtest.Create(obj))
 	}
-	f.Play(t, childtest.ByHand(ceph.Change{Command: ceph.Cmd("osd pool create", "pool", ganesha.Pool, "yes_i_really_mean_it", true)}),
+
+	// Two NFS exports exist only in Ceph: one of a directory, and one of a bucket.
+	fixture.Play(t, childtest.ByHand(ceph.Change{Command: ceph.Cmd("osd pool create", "pool", ganesha.Pool, "yes_i_really_mean_it", true)}),
 		childtest.ByHand(ganesha.Cluster("my").Write("export-1",
 			[]byte(`EXPORT { FSAL { name = "CEPH"; filesystem = "fs3"; } path = "/volumes/exported/v"; pseudo = "/files"; }`))),
 		childtest.ByHand(ganesha.Cluster("my").Write("export-2", []byte(`EXPORT { FSAL { name = "RGW"; } path = "b"; pseudo = "/bucket"; }`))))
-	return consumers.Resolver{Live: f.Client, Namespace: childtest.Namespace, OperatorNamespace: childtest.Namespace, Objects: f.Ceph}, f
+
+	return consumers.Resolver{Live: fixture.Client, Namespace: childtest.Namespace, OperatorNamespace: childtest.Namespace, Objects: fixture.Ceph}, fixture
 }
 
+// Each entry has a place, and the names of its consumers among the objects of newResolver, sorted by kind and name.
 func TestFind(t *testing.T) {
-	r, _ := newResolver(t)
+	resolver, _ := newResolver(t)
 	for place, want := range map[consumers.Place]string{
 		consumers.Cluster():                    "ec explicit mapped-fs mapped-rbd nvme plain-fs share static unprofiled-fs unprofiled-rbd zonal",
 		consumers.Profile("tenant"):            "mapped-fs mapped-rbd",
@@ -114,7 +125,7 @@ func TestFind(t *testing.T) {
 
 		consumers.NFSHost("rook-ceph-nfs-my-a.rook-ceph"): "in-tree",
 	} {
-		found, err := r.Find(t.Context(), place)
+		found, err := resolver.Find(t.Context(), place)
 		var names []string
 		for _, c := range found {
 			names = append(names, strings.TrimPrefix(c.Name, childtest.Namespace+"/"))
@@ -126,44 +137,58 @@ func TestFind(t *testing.T) {
 }
 
 func TestFailedReadIsAnError(t *testing.T) {
-	r, f := newResolver(t)
+	resolver, fixture := newResolver(t)
 	for _, failing := range []string{
 		"PersistentVolume", "ClientProfile", "ClientProfileMapping", "CephBlockPoolRadosNamespace", "CephFilesystemSubVolumeGroup",
 		"CephObjectStore", "CephObjectZone", "CephObjectRealm", "CephNFS", "CephNVMeOFGateway",
 	} {
-		f.Store.Fail(func(_, kind string, _ kit.Key) error {
+		fixture.Store.Fail(func(_, kind string, _ kit.Key) error {
 			if strings.TrimSuffix(kind, "List") == failing {
 				return errors.New("injected")
 			}
 			return nil
 		})
-		if _, err := r.Find(t.Context(), consumers.Pool("unused")); err == nil {
-			t.Errorf("a failed list of kind %s was ignored", failing)
+		if _, err := resolver.Find(t.Context(), consumers.Pool("unused")); err == nil {
+			t.Errorf("Find succeeds although listing kind %s fails, want an error", failing)
 		}
 	}
 }
 
 func TestUnreadableObjectMayUseAnything(t *testing.T) {
-	r, f := newResolver(t)
+	resolver, fixture := newResolver(t)
 	store := parse[cephv1.CephObjectStore]("broken", "")
 	store.SetAnnotations(map[string]string{names.UnreadableAnnotation: "spec.sharedPools: must be an object"})
-	f.Play(t, childtest.Create(store))
-	if _, err := r.Find(t.Context(), consumers.Pool("unused")); err == nil {
-		t.Error("the pool counts as unused")
+	fixture.Play(t, childtest.Create(store))
+	if _, err := resolver.Find(t.Context(), consumers.Pool("unused")); err == nil {
+		t.Error("Find succeeds although an object store is unreadable, want an error")
 	}
 }
 
+// A volume that is kept for undelete blocks the deletion of its pool. The blocker names the deleted PVC, and says how to
+// purge it.
 func TestDeletedPVCNamesItsRemedy(t *testing.T) {
-	r, f := newResolver(t)
+	const pvcUID = "a"
+	resolver, fixture := newResolver(t)
+
 	pv := volume("kept", "rbd", "clusterID: rook-ceph, pool: ec").(*corev1.PersistentVolume)
-	pv.Labels, pv.Spec.PersistentVolumeReclaimPolicy = map[string]string{names.RetentionLabel: "1d", names.DeletedPVCLabel: "a"}, corev1.PersistentVolumeReclaimRetain
-	pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: "data", UID: "a"}
-	err := f.Client.Create(t.Context(), pv)
+	pv.Labels = map[string]string{names.RetentionLabel: "1d", names.DeletedPVCLabel: pvcUID}
+	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
+	pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: "data", UID: pvcUID}
+	if err := fixture.Client.Create(t.Context(), pv); err != nil {
+		t.Fatal(err)
+	}
 	pv.Status.Phase = corev1.VolumeReleased
-	err = errors.Join(err, f.Client.Status().Update(t.Context(), pv))
-	found, findErr := r.Find(t.Context(), consumers.Pool("ec"))
-	got := found.Blockers().String()
-	if err != nil || findErr != nil || !strings.HasPrefix(got, "PersistentVolume ec; deleted PVC shop/data (") || !strings.Contains(got, "volume purge") {
-		t.Errorf("got %q, %v, %v", got, err, findErr)
+	if err := fixture.Client.Status().Update(t.Context(), pv); err != nil {
+		t.Fatal(err)
+	}
+
+	found, err := resolver.Find(t.Context(), consumers.Pool("ec"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	const wantPrefix = "PersistentVolume ec; deleted PVC shop/data ("
+	if got := found.Blockers().String(); !strings.HasPrefix(got, wantPrefix) || !strings.Contains(got, "volume purge") {
+		t.Errorf("the blockers are %q, want %q followed by the command volume purge", got, wantPrefix)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
-// rootPool is rgw.RootPool. The plugin imports this package, and must not import that one.
+// rootPool is the pool of realms, zone groups and zones, which all object stores share. It repeats rgw.RootPool.
 const rootPool = ".rgw.root"
 
 // visitResources passes each resource of the cluster that uses pools or filesystems to visit.
@@ -31,6 +31,7 @@ func (r Resolver) visitResources(ctx context.Context, visit func(kit.Object, ...
 	)
 }
 
+// each calls visit for every resource of a kind in the cluster's namespace, with the places that placesOf returns for it.
 func each[T kit.Object](ctx context.Context, resolver Resolver, kind T, visit func(kit.Object, ...Place), placesOf func(T) []Place) error {
 	objs, err := list(ctx, resolver.Live, resolver.Namespace, kind)
 	for _, obj := range objs {
@@ -49,8 +50,8 @@ func storePlaces(store *cephv1.CephObjectStore) []Place {
 	return zonePlaces(store.Name, &store.Spec.SharedPools)
 }
 
-// zonePlaces includes the pools that are named after the zone whatever the spec says, because a zone
-// never moves out of them.
+// zonePlaces returns the pools of an object zone: the shared pools in its spec, and the pools that are named after it. The
+// latter count even if the spec names shared pools, because a zone's data never moves out of them.
 func zonePlaces(zone string, shared *cephv1.ObjectSharedPoolsSpec) []Place {
 	metadata, data := cephv1.PoolNames(zone)
 	places := Pools(append(metadata, data, rootPool)...)

@@ -20,13 +20,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
+// This file finds the places that a PersistentVolume uses. A volume names only a clusterID. That ID leads to a ClientProfile,
+// directly or through a ClientProfileMapping, and the profile names the cluster, the RADOS namespace and the subvolume group.
+
 // DefaultGroup is where ceph-csi puts volumes unless their ClientProfile names a group.
 const DefaultGroup = "csi"
 
-// route is a ClientProfile of the cluster, and where it puts volumes.
-type route struct{ profile, radosNamespace, group, journalNamespace string }
+// route is a ClientProfile of the cluster, and where it puts volumes. An empty field means the default.
+type route struct {
+	profile string
+	// radosNamespace holds the RBD images.
+	radosNamespace string
+	// group is the subvolume group of the CephFS volumes, and journalNamespace the RADOS namespace of their CSI journal.
+	group, journalNamespace string
+}
 
-// routes holds the profiles that each clusterID leads to.
+// routes holds the profiles that each clusterID leads to. It has only the clusterIDs of one cluster.
 type routes map[string][]route
 
 // ClusterIDs returns the clusterIDs that lead to the cluster.
@@ -35,6 +44,7 @@ func (r Resolver) ClusterIDs(ctx context.Context) (sets.Set[string], error) {
 	return sets.KeySet(all), err
 }
 
+// routes reads the routes of the Resolver's cluster.
 func (r Resolver) routes(ctx context.Context) (routes, error) {
 	namespaces, namespaceErr := list(ctx, r.Live, r.Namespace, &cephv1.CephBlockPoolRadosNamespace{})
 	groups, groupErr := list(ctx, r.Live, r.Namespace, &cephv1.CephFilesystemSubVolumeGroup{})
@@ -56,7 +66,9 @@ func (r Resolver) routes(ctx context.Context) (routes, error) {
 		own[id] = append(own[id], route{profile: id, group: group.GroupName(), journalNamespace: group.Spec.CSIMetadataRadosNamespace})
 	}
 
+	// The cluster's own profile is named after its namespace, and always counts.
 	own[r.Namespace] = []route{{profile: r.Namespace}}
+
 	for _, profile := range profiles {
 		if profile.Spec.CephConnectionRef.Name == r.Namespace {
 			rbd := ptr.Deref(profile.Spec.Rbd, csiv1.RbdConfigSpec{})
@@ -74,8 +86,8 @@ func (r Resolver) routes(ctx context.Context) (routes, error) {
 	return withMappedIDs(own, mappings), nil
 }
 
-// withMappedIDs returns own plus the clusterIDs that the mappings lead to the same profiles. A volume keeps the
-// peer's clusterID after a failover. The drivers apply a mapping in both directions, but do not chain mappings.
+// withMappedIDs returns own plus each clusterID that a mapping pairs with one of own. A mirrored volume keeps the peer's
+// clusterID after a failover. The drivers apply a mapping in both directions, but do not chain mappings.
 func withMappedIDs(own routes, mappings []*csiv1.ClientProfileMapping) routes {
 	all := maps.Clone(own)
 	for _, mapping := range mappings {
@@ -127,16 +139,17 @@ func (r Resolver) Locator(ctx context.Context) (func(*corev1.PersistentVolume) (
 	}, nil
 }
 
-func (to route) locate(volume volumes.Volume, handle string) Location {
+// locate returns where a volume that uses this route is stored. handle is its spec.csi.volumeHandle.
+func (r route) locate(volume volumes.Volume, handle string) Location {
 	attributes := volume.Attributes
 	if volume.Driver == volumes.CephFS || volume.Driver == volumes.NFS {
 		return Location{
-			Filesystem: attributes["fsName"], Group: cmp.Or(to.group, DefaultGroup), Subvolume: attributes["subvolumeName"],
-			JournalNamespace: cmp.Or(to.journalNamespace, journal.DefaultCephFSNamespace),
+			Filesystem: attributes["fsName"], Group: cmp.Or(r.group, DefaultGroup), Subvolume: attributes["subvolumeName"],
+			JournalNamespace: cmp.Or(r.journalNamespace, journal.DefaultCephFSNamespace),
 		}
 	}
 
-	location := Location{Pool: attributes["pool"], RadosNamespace: cmp.Or(attributes["radosNamespace"], to.radosNamespace), Image: attributes["imageName"]}
+	location := Location{Pool: attributes["pool"], RadosNamespace: cmp.Or(attributes["radosNamespace"], r.radosNamespace), Image: attributes["imageName"]}
 	if attributes["staticVolume"] == "true" {
 		location.Image = handle
 	}
@@ -154,14 +167,14 @@ func (r routes) placesOf(pv *corev1.PersistentVolume) []Place {
 	pools := poolsOf(volume)
 	places = append(places, Cluster())
 	places = append(places, Pools(pools...)...)
-	for _, to := range r[volume.ClusterID] {
-		places = append(places, Profile(to.profile))
+	for _, via := range r[volume.ClusterID] {
+		places = append(places, Profile(via.profile))
 		if volume.Driver == volumes.CephFS || volume.Driver == volumes.NFS {
-			places = append(places, filePlaces(volume, to)...)
+			places = append(places, filePlaces(volume, via)...)
 			continue
 		}
 		for _, pool := range pools {
-			places = append(places, RadosNamespace(pool, to.radosNamespace), RadosNamespace(pool, volume.Attributes["radosNamespace"]))
+			places = append(places, RadosNamespace(pool, via.radosNamespace), RadosNamespace(pool, volume.Attributes["radosNamespace"]))
 		}
 	}
 
@@ -190,7 +203,8 @@ func poolsOf(volume volumes.Volume) []string {
 	return slices.DeleteFunc(pools, func(name string) bool { return name == "" })
 }
 
-func filePlaces(volume volumes.Volume, to route) []Place {
+// filePlaces returns the filesystem and the subvolume groups that a CephFS or NFS volume uses.
+func filePlaces(volume volumes.Volume, via route) []Place {
 	filesystem := volume.Attributes["fsName"]
 	if filesystem == "" && volume.Driver == volumes.NFS {
 		return nil // a static volume, which reaches its files through an export
@@ -198,10 +212,11 @@ func filePlaces(volume volumes.Volume, to route) []Place {
 	if root := volume.Attributes["rootPath"]; root != "" {
 		return directory(filesystem, root)
 	}
-	return append(directory(filesystem, volume.Attributes["subvolumePath"]), Group(filesystem, cmp.Or(to.group, DefaultGroup)))
+	return append(directory(filesystem, volume.Attributes["subvolumePath"]), Group(filesystem, cmp.Or(via.group, DefaultGroup)))
 }
 
-// nfsHost returns the NFS server that a volume of any driver mounts.
+// nfsHost returns the NFS server that a volume of any driver mounts, as a list of at most one place. A DNS name is cut to its
+// first two labels, which for a Service are "<service>.<namespace>".
 func nfsHost(pv *corev1.PersistentVolume) []Place {
 	var server string
 	if pv.Spec.NFS != nil {
@@ -230,6 +245,7 @@ func nfsPath(pv *corev1.PersistentVolume) string {
 	return ""
 }
 
+// gatewaysOf returns the NVMe-oF gateways that a volume names: the one in its gateway address, and its listeners.
 func gatewaysOf(volume volumes.Volume) []Place {
 	service, _, _ := strings.Cut(volume.Attributes["nvmeofGatewayAddress"], ".")
 	places := []Place{Gateway(service)}
