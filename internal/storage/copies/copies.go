@@ -43,8 +43,8 @@ const (
 const (
 	// reportDelay covers the time in which Ceph notices a change, copies a small one and reports that.
 	reportDelay = time.Minute
-	// initialSyncPatience is how long a first copy may report the same progress. It is long, because Ceph gives no
-	// figure for a directory, or for a large bucket.
+	// initialSyncPatience is how long a first copy may report the same progress before it raises an alarm. It is long,
+	// because Ceph reports no progress within a directory or a large bucket.
 	initialSyncPatience = 24 * time.Hour
 )
 
@@ -62,7 +62,8 @@ type Copy struct {
 
 // Judge returns ReasonCurrent if the copy protects the data, and otherwise the reason why it does not.
 func (c Copy) Judge(now time.Time) string {
-	// A snapshot may take until the next one to be copied, and the copy is two intervals old just before that ends.
+	// The transfer of a snapshot may take a whole interval. Just before it ends, the newest complete copy is the previous
+	// snapshot, which is then two intervals old.
 	limit := 2*c.Interval + reportDelay
 
 	switch {
@@ -81,7 +82,8 @@ func (c Copy) Judge(now time.Time) string {
 // Problem is why one image or directory is not protected.
 type Problem struct {
 	Reason string
-	// Message is followed by the names of all that share the reason, the message and the hint.
+	// Message describes the problem without the name. Condition appends the names of all problems that have the same
+	// Reason, Message and Hint.
 	Message string
 	// Name may come from a peer or a tenant, so it never appears in Hint.
 	Name string
@@ -94,6 +96,7 @@ func Condition(problems []Problem, healthy string) kit.Condition {
 		return kit.Condition{Type: names.ConditionMirroringHealthy, Status: metav1.ConditionTrue, Reason: ReasonCurrent, Message: healthy}
 	}
 
+	// Problems that differ only in their Name form a group, which is reported once.
 	var groups []Problem
 	members := map[Problem][]string{}
 	for _, problem := range problems {
@@ -104,7 +107,8 @@ func Condition(problems []Problem, healthy string) kit.Condition {
 		members[group] = append(members[group], problem.Name)
 	}
 
-	// A wait that is blocked outranks one that is not, so a first copy gives the reason only if nothing else is wrong.
+	// Plan.Await picks the most important of several waits, and mentions the others. A blocked wait outranks one that is not,
+	// so a first copy gives the reason only if nothing else is wrong.
 	var all kit.Plan
 	for _, group := range groups {
 		slices.Sort(members[group])
@@ -132,8 +136,9 @@ func CheckDisabled() kit.Condition {
 	return c
 }
 
-// Unprotected returns the conditions of a resource that keep its data from counting as protected. A condition that is
-// Unknown is returned only if none is False, because it then follows from that one.
+// Unprotected returns the conditions of a resource that keep its data from counting as protected: those that are False or,
+// if none is, those that are Unknown. Beside a False condition, an Unknown one is only its consequence, as when the
+// copies cannot be checked because the peer is unreachable.
 func Unprotected(conditions []cephv1.Condition) []cephv1.Condition {
 	byStatus := map[corev1.ConditionStatus][]cephv1.Condition{}
 	for _, conditionType := range []cephv1.ConditionType{names.ConditionMirroringReady, names.ConditionMirroringHealthy, names.ConditionSynced} {
@@ -152,7 +157,7 @@ func Unprotected(conditions []cephv1.Condition) []cephv1.Condition {
 // progress needs nobody, and neither does a check that the user has turned off.
 func Alarm(conditions []cephv1.Condition, now time.Time) *cephv1.Condition {
 	for _, condition := range Unprotected(conditions) {
-		// The heartbeat moves only when the message does, and the message has the progress.
+		// The message has the progress, and LastHeartbeatTime changes only with the message. So it is the time of the last progress.
 		advancing := condition.Reason == ReasonInitialSync && now.Sub(condition.LastHeartbeatTime.Time) < initialSyncPatience
 		if condition.Status == corev1.ConditionFalse && !advancing {
 			return &condition

@@ -37,6 +37,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+// Image a is being copied for the first time, and the copies of b and c are too old. The old copies must give the reason.
 func TestFirstCopyHidesNoProblem(t *testing.T) {
 	got := Condition([]Problem{
 		{Reason: ReasonInitialSync, Message: "copying", Name: "a"},
@@ -64,21 +65,22 @@ func TestUnprotectedAndAlarm(t *testing.T) {
 	)
 
 	for name, c := range map[string]struct {
-		conditions  []cephv1.Condition
-		unprotected int
-		alarm       bool
+		conditions []cephv1.Condition
+		// wantUnprotected is the number of conditions that Unprotected returns.
+		wantUnprotected int
+		wantAlarm       bool
 	}{
-		"protected":                    {conditions: []cephv1.Condition{linked, current}},
-		"the peer does not answer":     {conditions: []cephv1.Condition{unlinked, current}, unprotected: 1, alarm: true},
-		"the check is off":             {conditions: []cephv1.Condition{linked, notChecked}, unprotected: 1},
-		"the link keeps from checking": {conditions: []cephv1.Condition{unlinked, notChecked}, unprotected: 1, alarm: true},
-		"a first copy advances":        {conditions: []cephv1.Condition{linked, advancing}, unprotected: 1},
-		"a first copy is stuck":        {conditions: []cephv1.Condition{stuck}, unprotected: 1, alarm: true},
+		"protected":                 {conditions: []cephv1.Condition{linked, current}},
+		"the peer does not answer":  {conditions: []cephv1.Condition{unlinked, current}, wantUnprotected: 1, wantAlarm: true},
+		"the check is off":          {conditions: []cephv1.Condition{linked, notChecked}, wantUnprotected: 1},
+		"no check without the peer": {conditions: []cephv1.Condition{unlinked, notChecked}, wantUnprotected: 1, wantAlarm: true},
+		"a first copy advances":     {conditions: []cephv1.Condition{linked, advancing}, wantUnprotected: 1},
+		"a first copy is stuck":     {conditions: []cephv1.Condition{stuck}, wantUnprotected: 1, wantAlarm: true},
 	} {
 		unprotected := len(Unprotected(c.conditions))
 		alarm := Alarm(c.conditions, now) != nil
-		if unprotected != c.unprotected || alarm != c.alarm {
-			t.Errorf("%s: %d conditions and alarm %v, want %d and %v", name, unprotected, alarm, c.unprotected, c.alarm)
+		if unprotected != c.wantUnprotected || alarm != c.wantAlarm {
+			t.Errorf("%s: %d conditions and alarm %v, want %d and %v", name, unprotected, alarm, c.wantUnprotected, c.wantAlarm)
 		}
 	}
 }
