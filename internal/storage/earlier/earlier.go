@@ -1,9 +1,9 @@
 // Package earlier keeps a new cluster from being bootstrapped on nodes that hold the mon stores of an earlier one. That
 // happens when Kubernetes is rebuilt and the same manifests are applied again.
 //
-// Until the first mons are listed, a small pod on each node reads dataDirHostPath. The lifecycle controller runs these
-// pods, and generates no identity while they object. The mon controller reads their results too, because a node may
-// join after the identity was generated.
+// Until the cluster has its first mons, a small pod on each node looks for mon stores in dataDirHostPath. Its report is
+// called the node's answer. The lifecycle controller runs these pods, and generates no identity while Check.Wait returns a
+// wait. The mon controller reads the answers too, because a node may join after the identity was generated.
 package earlier
 
 import (
@@ -39,15 +39,15 @@ const (
 	// confirmedTimeout replaces nodeTimeout once the user has asked for an empty cluster. The nodes' answers then
 	// only choose the names of the new mons.
 	confirmedTimeout = 30 * time.Second
-	// poll is how soon a node that joins gets its pod, and a timeout takes effect.
+	// poll is the requeue delay during a check. It decides how soon a new node gets its pod, and a timeout takes effect.
 	poll = 5 * time.Second
-	// retryAfter is how long a pod that the kubelet has evicted or rejected is kept.
+	// retryAfter is the age at which a pod that the kubelet has evicted or rejected is replaced.
 	retryAfter = time.Minute
 	// slowStart is how long a pod may take before it counts as a problem. A failed mount shows only in its events.
 	slowStart = time.Minute
 )
 
-// Check is the observed state of the nodes of a cluster that has no mons yet. The zero value objects to nothing.
+// Check is the observed state of the nodes of a cluster that has no mons yet. The zero value does not delay the bootstrap.
 type Check struct {
 	cluster *cephv1.CephCluster
 	now     time.Time
@@ -55,15 +55,17 @@ type Check struct {
 	nodes []node
 	// obsolete are the pods to delete.
 	obsolete []kit.Object
-	// running is false once the cluster needs no check.
+	// running is true for a Check from Observe, and false for one from Finished.
 	running bool
 }
 
 // node is a node that may hold a store.
 type node struct {
 	*corev1.Node
-	// desired is the pod that checks the node, and pod the existing one or nil.
-	desired, pod *corev1.Pod
+	// desired is the pod that should check the node.
+	desired *corev1.Pod
+	// pod is the existing pod. It is nil if there is none, or if it is about to be replaced.
+	pod *corev1.Pod
 	// answer is nil until the pod has reported.
 	answer *answer
 }
@@ -98,31 +100,33 @@ func listPods(ctx context.Context, cache client.Reader, cl *cephv1.CephCluster) 
 	return list.Items, nil
 }
 
+// evaluate pairs each node to check with its pod. All other pods are obsolete.
 func evaluate(cl *cephv1.CephCluster, cluster podspec.Cluster, nodes []corev1.Node, pods []corev1.Pod, now time.Time) Check {
 	check := Check{cluster: cl, now: now}
-	unused := map[string]*corev1.Pod{}
+	unmatchedPods := map[string]*corev1.Pod{}
 	for i := range pods {
-		unused[pods[i].Name] = &pods[i]
+		unmatchedPods[pods[i].Name] = &pods[i]
 	}
 
 	for _, candidate := range Nodes(cl, nodes) {
 		checked := node{Node: candidate, desired: newPod(cl, cluster, candidate.Name)}
-		if pod := unused[checked.desired.Name]; pod != nil && !needsRetry(pod, now) {
+		if pod := unmatchedPods[checked.desired.Name]; pod != nil && !needsRetry(pod, now) {
 			checked.pod = pod
 			checked.answer = answerOf(pod)
-			delete(unused, pod.Name)
+			delete(unmatchedPods, pod.Name)
 		}
 		check.nodes = append(check.nodes, checked)
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(unused)) {
-		if pod := unused[name]; pod.DeletionTimestamp == nil {
+	for _, name := range slices.Sorted(maps.Keys(unmatchedPods)) {
+		if pod := unmatchedPods[name]; pod.DeletionTimestamp == nil {
 			check.obsolete = append(check.obsolete, podReference(pod))
 		}
 	}
 	return check
 }
 
+// needsRetry reports whether a pod has ended without an answer, and is old enough to be replaced.
 func needsRetry(pod *corev1.Pod, now time.Time) bool {
 	return kube.PodEnded(pod) && answerOf(pod) == nil && now.Sub(pod.CreationTimestamp.Time) >= retryAfter
 }
@@ -152,19 +156,20 @@ func (c Check) confirmed() bool {
 	return annotated && uid == string(c.cluster.UID)
 }
 
-// Wait returns why the cluster must not be bootstrapped yet, or nil.
+// Wait returns why the cluster must not be bootstrapped yet, or nil. There are two reasons: a node has a mon store and the
+// user has not asked for an empty cluster, or a node has yet to answer.
 func (c Check) Wait() *kit.Wait {
 	if len(c.nodes) == 0 {
 		return nil
 	}
 
 	cl := c.cluster
-	startEmpty := fmt.Sprintf("kubectl -n %s annotate --overwrite cephcluster %s %s %s=%s",
+	startEmptyCommand := fmt.Sprintf("kubectl -n %s annotate --overwrite cephcluster %s %s %s=%s",
 		cl.Namespace, cl.Name, names.FieldManagerFlag, names.StartEmptyAnnotation, cl.UID)
 
-	effect := "leaves the old stores and disks alone"
+	startEmptyEffect := "leaves the old stores and disks alone"
 	if cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
-		effect = "WIPES the old disks because of spec.cleanupPolicy.wipeDevicesFromOtherClusters"
+		startEmptyEffect = "WIPES the old disks because of spec.cleanupPolicy.wipeDevicesFromOtherClusters"
 	}
 
 	if found := c.describeClusters(); found != "" && !c.confirmed() {
@@ -172,10 +177,11 @@ func (c Check) Wait() *kit.Wait {
 			Reason: ReasonFound, Blocked: true, For: time.Minute,
 			Message: fmt.Sprintf("no new cluster is started, because %s on the nodes holds %s", cl.Spec.DataDirHostPath, found),
 			Hint: fmt.Sprintf("to get that cluster and its volumes back, run kubectl castellan -n %s restore; "+
-				"to start an empty cluster instead, which %s, run %s", cl.Namespace, effect, startEmpty),
+				"to start an empty cluster instead, which %s, run %s", cl.Namespace, startEmptyEffect, startEmptyCommand),
 		}
 	}
 
+	// The wait is blocked if a node has a problem that no timeout will end, so that the user has to act.
 	var awaited, problems []string
 	blocked := false
 	for _, checked := range c.nodes {
@@ -199,7 +205,7 @@ func (c Check) Wait() *kit.Wait {
 	if len(problems) > 0 {
 		wait.Message += ": " + problems[0]
 		wait.Hint = fmt.Sprintf("repair these nodes or their pods, because they may hold a cluster; to start an empty cluster regardless, which %s, run %s",
-			effect, startEmpty)
+			startEmptyEffect, startEmptyCommand)
 		if !blocked {
 			wait.Hint = fmt.Sprintf("a node that is down is passed over %v after another one has answered; %s", nodeTimeout, wait.Hint)
 		}
@@ -207,20 +213,23 @@ func (c Check) Wait() *kit.Wait {
 	return wait
 }
 
-// mayPassOver reports whether the bootstrap may ever go on without a node's answer, and without the user's consent.
+// mayPassOver reports whether the bootstrap may go on after a timeout, without a node's answer and without the user's consent.
 //
-// A node that is ready can answer: its pod may have just been replaced, or may fail to read the very disk that has a store.
-// A second cluster can be undone, unless it wipes the disks of a node that comes back.
+// It never may for a node that is ready. Such a node can answer: its pod may have just been replaced, or may be failing on
+// the very disk that has a store. For a node that is down it may, because starting a second cluster can be undone. The
+// exception is wipeDevicesFromOtherClusters, with which the new cluster would wipe the node's disks when it comes back.
 func (c Check) mayPassOver(n node) bool {
 	return !kube.NodeReady(n.Node) && !c.cluster.Spec.CleanupPolicy.WipeDevicesFromOtherClusters
 }
 
 // awaits reports whether the bootstrap still waits for a node that has not answered.
 func (c Check) awaits(checked node) bool {
+	// Once the user has asked for an empty cluster, only a ready node is awaited, and only briefly.
 	if c.confirmed() {
 		justStarted := checked.pod == nil || c.now.Sub(checked.pod.CreationTimestamp.Time) < confirmedTimeout
 		return kube.NodeReady(checked.Node) && justStarted
 	}
+
 	if !c.mayPassOver(checked) {
 		return true
 	}

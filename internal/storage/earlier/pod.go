@@ -30,8 +30,8 @@ const (
 	mountPath = "/data-dir"
 )
 
-// Nodes returns the nodes on whose own disks these manifests put mons or OSDs, sorted by name. A node that is
-// cordoned or down counts too.
+// Nodes returns the nodes to check, sorted by name: those on whose local disks the CephCluster's spec can put mons or OSDs.
+// An earlier cluster with the same manifests would have used them too. A node that is cordoned or down counts.
 func Nodes(cl *cephv1.CephCluster, all []corev1.Node) []*corev1.Node {
 	hasOSDs := map[string]bool{}
 	for _, node := range selection.Resolve(&cl.Spec, all, corev1.LabelHostname).Nodes {
@@ -68,8 +68,10 @@ func Admits(placement cephv1.Placement, node *corev1.Node) bool {
 	return matches
 }
 
-// newPod builds the pod for a node. It has only the small node image, because most nodes may never need Ceph's. While it
-// finds a store it fails, so the kubelet repeats the check, and the bootstrap goes on once the stores are gone.
+// newPod builds the pod that checks a node. It uses only the small node image, because most nodes may never need Ceph's.
+//
+// The container exits with an error if it finds a store. The kubelet therefore restarts it, which repeats the check, and
+// the bootstrap goes on by itself once the user has removed the stores.
 func newPod(cl *cephv1.CephCluster, cluster podspec.Cluster, node string) *corev1.Pod {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter)
 	dataDir := &corev1.HostPathVolumeSource{Path: cluster.DataDir, Type: new(corev1.HostPathDirectoryOrCreate)}
@@ -92,6 +94,7 @@ func newPod(cl *cephv1.CephCluster, cluster podspec.Cluster, node string) *corev
 	return &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: template.ObjectMeta, Spec: template.Spec}
 }
 
+// podReference returns a pod with only the fields that identify it.
 func podReference(pod *corev1.Pod) *corev1.Pod {
 	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}}
 }
@@ -110,7 +113,8 @@ func (a *answer) stores() map[string]string {
 	return a.Stores
 }
 
-// maxIDLength keeps a node from using up the IDs of mons.
+// maxIDLength limits the mon IDs in an answer. New mons get higher IDs than all that were found, so an untrusted node
+// could otherwise use up the IDs by reporting a very high one.
 const maxIDLength = 3
 
 // answerOf returns a pod's latest report, or nil if it has no valid one.
@@ -120,6 +124,7 @@ func answerOf(pod *corev1.Pod) *answer {
 		return nil
 	}
 
+	// A container that has found a store is restarted, so its report may be in the last termination state.
 	status := pod.Status.ContainerStatuses[i]
 	end := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
 	if end == nil || (end.ExitCode != 0 && end.ExitCode != monmap.ExitStoreForeign) {
@@ -132,6 +137,7 @@ func answerOf(pod *corev1.Pod) *answer {
 		return nil
 	}
 
+	// Nodes are not trusted, and these values go into messages. One invalid value discards the whole report.
 	for id, fsid := range reported.Stores {
 		_, err := endpoints.Index(id)
 		validFSID := fsid == "" || uuid.Validate(fsid) == nil
