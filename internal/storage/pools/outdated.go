@@ -6,9 +6,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
 
-// KeepRedundancy returns the edits that keep an outdated spec, such as one from a backup, from lowering a pool's size
-// or min_size, or from giving it another CRUSH rule. They map a path in the PoolSpec, such as "replicated.size", to a
-// JSON value.
+// KeepRedundancy returns the edits that make an outdated spec, such as one from a backup, safe to apply. With them, the spec
+// does not lower the pool's size or min_size, and does not give it another CRUSH rule. The result maps a path in the
+// PoolSpec, such as "replicated.size", to a JSON value.
 func (s State) KeepRedundancy(desired Desired) map[string]any {
 	have, exists := s.Pools[desired.Name]
 	if !exists || s.Stretch { // in a stretch cluster, Plan changes none of these settings
@@ -48,7 +48,7 @@ func (s State) plannedMinSize(desired Desired, have pool.Detail) int {
 		return wanted
 	}
 
-	// The spec names no min_size. The pool keeps its own, unless that came from the spec and is therefore reset.
+	// The spec names no min_size. The pool keeps its value, unless an earlier spec had set that: it then returns to the default.
 	old, _ := s.recorded(have)
 	if _, fromSpec := old.Settings["min_size"]; !fromSpec {
 		return have.MinSize

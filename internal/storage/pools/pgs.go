@@ -4,7 +4,7 @@ import "cmp"
 
 // Ceph's autoscaler gives even an empty pool 32 PGs. On three OSDs, every OSD holds all PGs of a pool of size 3, so a
 // block pool, a filesystem and an object store would leave room for only two more pools below mon_max_pg_per_osd, 250.
-// Four OSDs have room for five.
+// On so few OSDs, a new pool therefore gets a minimum of 16 PGs. Four OSDs need no help: they have room for five more pools.
 const (
 	fewOSDs         = 3
 	minPGsOnFewOSDs = 16

@@ -18,15 +18,15 @@ import (
 func applyAndAutoscale(t *testing.T, fake *cephtest.Cluster, desired ...Desired) map[string]pool.Detail {
 	t.Helper()
 	for range 3 {
-		s, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, desired...)
+		state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, desired...)
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := s.Plan(desired...)
-		if p.Err != nil || p.Wait != nil {
-			t.Fatalf("plan = %s, want the pools to be accepted", p)
+		plan := state.Plan(desired...)
+		if plan.Err != nil || plan.Wait != nil {
+			t.Fatalf("plan = %s, want the pools to be accepted", plan)
 		}
-		if err := carryOut(t.Context(), fake, kit.Each(p.Do)); err != nil {
+		if err := carryOut(t.Context(), fake, kit.Each(plan.Do)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -39,6 +39,7 @@ func applyAndAutoscale(t *testing.T, fake *cephtest.Cluster, desired ...Desired)
 	return all.Pools
 }
 
+// replicatedWith returns a block pool with three replicas and the given parameters.
 func replicatedWith(name string, parameters map[string]string) Desired {
 	d := Desired{Name: name, Field: "spec", Application: "rbd"}
 	d.Spec.Replicated.Size = 3
@@ -81,6 +82,7 @@ func poolsOfChart(t *testing.T) []Desired {
 	return all
 }
 
+// The chart's default pools and five more must stay within Ceph's limit of PGs per OSD, after the autoscaler has run.
 func TestChartLeavesRoomForMorePoolsOnFewOSDs(t *testing.T) {
 	const limit = 250 // mon_max_pg_per_osd
 	for _, osds := range []int{3, 4} {
@@ -93,11 +95,11 @@ func TestChartLeavesRoomForMorePoolsOnFewOSDs(t *testing.T) {
 				all = applyAndAutoscale(t, fake, replicatedWith(fmt.Sprint("more-", i), nil))
 			}
 
-			replicas := 0
+			pgReplicas := 0
 			for _, p := range all {
-				replicas += p.PGNum * p.Size
+				pgReplicas += p.PGNum * p.Size
 			}
-			if perOSD := replicas / osds; perOSD > limit {
+			if perOSD := pgReplicas / osds; perOSD > limit {
 				t.Errorf("with five more pools, each OSD has %d PGs, want at most %d", perOSD, limit)
 			}
 		})
@@ -109,7 +111,8 @@ func TestMinimumPGsOfNewPool(t *testing.T) {
 		name       string
 		osds       int
 		parameters map[string]string
-		want       string
+		// want is the pool's pg_num_min, where "0" means that it is not set.
+		want string
 	}{
 		{name: "three OSDs get half of Ceph's minimum", osds: 3, want: "16"},
 		{name: "four OSDs get Ceph's default", osds: 4, want: "0"},
@@ -127,6 +130,7 @@ func TestMinimumPGsOfNewPool(t *testing.T) {
 	}
 }
 
+// Two existing pools must keep their PGs: one that was created without the operator, and one whose spec loses the flag bulk.
 func TestExistingPoolKeepsItsPGs(t *testing.T) {
 	fake := cephtest.Healthy(t, 3, 1)
 	if err := pool.Create(pool.Spec{Name: "adopted"}).Do(t.Context(), fake); err != nil {

@@ -43,7 +43,7 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 		if _, err := poolRecord.Of(desiredPool.Name).Read(s.Records); err != nil {
 			return kit.Plan{Err: err}
 		}
-		if desiredPool.Spec.ErasureCoded.CrushOSDsPerFailureDomain > 1 && s.Release == "reef" { // it would ignore the setting
+		if desiredPool.Spec.ErasureCoded.CrushOSDsPerFailureDomain > 1 && s.Release == "reef" { // Ceph 18 would ignore the setting
 			return kit.Plan{Wait: kit.NeedsCeph(desiredPool.Field+".erasureCoded.crushOSDsPerFailureDomain", "19")}
 		}
 		if wait := s.checkTopology(desiredPool); wait != nil {
@@ -52,24 +52,26 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 	}
 
 	var plan kit.Plan
-	var pending, redundancy, overlaps []string
+	var pendingMoves, redundancyWarnings, overlapWarnings []string
 	for _, desiredPool := range desired {
 		have, exists := s.Pools[desiredPool.Name]
 		if !exists {
 			plan.Do = append(plan.Do, s.create(desiredPool)...)
-			redundancy = append(redundancy, s.shortageWarning(desiredPool))
+			redundancyWarnings = append(redundancyWarnings, s.shortageWarning(desiredPool))
 			continue
 		}
+
 		plan.Do = append(plan.Do, s.update(desiredPool, have)...)
-		pending = append(pending, s.placement(desiredPool, have).pending)
-		redundancy = append(redundancy, cmp.Or(s.shortageWarning(desiredPool), s.redundancyWarning(desiredPool, have), s.singleCopyWarning(desiredPool, have)))
-		overlaps = append(overlaps, s.overlapWarning(have))
+		pendingMoves = append(pendingMoves, s.placement(desiredPool, have).pending)
+		redundancyWarnings = append(redundancyWarnings,
+			cmp.Or(s.shortageWarning(desiredPool), s.redundancyWarning(desiredPool, have), s.singleCopyWarning(desiredPool, have)))
+		overlapWarnings = append(overlapWarnings, s.overlapWarning(have))
 	}
 
 	plan.Conditions = []kit.Condition{
-		advisory(names.ConditionPlacementPending, "CrushUpdateNotAllowed", pending),
-		advisory(names.ConditionRedundancyReduced, "TooFewFailureDomains", redundancy),
-		advisory(names.ConditionAutoscalerBlocked, "OverlappingRoots", overlaps),
+		advisory(names.ConditionPlacementPending, "CrushUpdateNotAllowed", pendingMoves),
+		advisory(names.ConditionRedundancyReduced, "TooFewFailureDomains", redundancyWarnings),
+		advisory(names.ConditionAutoscalerBlocked, "OverlappingRoots", overlapWarnings),
 		advisory(names.ConditionSettingsIgnored, "Unsupported", append(withoutEffect(desired), s.ignoredInStretch(desired)...)),
 	}
 	return plan
@@ -82,7 +84,8 @@ func withoutEffect(desired []Desired) (messages []string) {
 		erasure := desiredPool.Spec.ErasureCoded
 
 		for key, problem := range desiredPool.ignored {
-			messages = append(messages, desiredPool.Field+".parameters."+key+" is not applied: "+strings.Replace(problem+".", "?.", "?", 1))
+			sentence := strings.Replace(problem+".", "?.", "?", 1) // a question needs no period
+			messages = append(messages, desiredPool.Field+".parameters."+key+" is not applied: "+sentence)
 		}
 
 		if replicated.HybridStorage != nil && desiredPool.Spec.IsErasureCoded() {
@@ -114,6 +117,7 @@ func withoutEffect(desired []Desired) (messages []string) {
 	return slices.Compact(messages) // the metadata pools of an object store share one spec
 }
 
+// advisory returns a condition that is True with the messages that are not empty, or absent if there are none.
 func advisory(condition, reason string, messages []string) kit.Condition {
 	messages = slices.DeleteFunc(messages, func(m string) bool { return m == "" })
 	if len(messages) == 0 {
@@ -151,8 +155,8 @@ func (s State) create(desired Desired) (do []kit.Action) {
 	return append(do, Create{pool.Create(spec).For(field)})
 }
 
-// ensureProfile creates the profile of a new pool. A different one from an earlier attempt is
-// removed rather than overwritten, because Ceph refuses the removal if a pool uses it.
+// ensureProfile returns the actions that create the erasure code profile of a new pool. A different profile from an earlier
+// attempt is removed and not overwritten, because Ceph refuses the removal if a pool uses the profile.
 func (s State) ensureProfile(desired Desired) (do []kit.Action) {
 	name := desired.Name + profileSuffix
 	erasure := desired.Spec.ErasureCoded
@@ -193,17 +197,18 @@ func (s State) ensureProfile(desired Desired) (do []kit.Action) {
 // is reset, so that a crash never leaves one behind.
 func (s State) update(desired Desired, have pool.Detail) (do []kit.Action) {
 	if desired.Tag() != "" && !have.HasApplication(desired.Tag()) {
-		do = append(do, pool.EnableApplication(desired.Name, desired.Tag(), true).For(desired.Field+".application"))
+		const force = true // the pool may have another tag already
+		do = append(do, pool.EnableApplication(desired.Name, desired.Tag(), force).For(desired.Field+".application"))
 	}
 
 	old, recorded := s.recorded(have)
 	place := s.placement(desired, have)
-	changes, before, after := s.planSettings(desired, have)
-	if !recorded || old.Settled != place.settled || !maps.Equal(old.Settings, before) {
-		do = append(do, poolRecord.Of(desired.Name).Save(applied{PoolID: have.ID, Settings: before, Settled: place.settled}))
+	changes, recordBefore, recordAfter := s.planSettings(desired, have)
+	if !recorded || old.Settled != place.settled || !maps.Equal(old.Settings, recordBefore) {
+		do = append(do, poolRecord.Of(desired.Name).Save(applied{PoolID: have.ID, Settings: recordBefore, Settled: place.settled}))
 	}
 
-	_, stored := s.Stored(have.ID)
+	_, storedBytes := s.Stored(have.ID)
 
 	// Data moves only for the live spec, which is why the rule and the size are planned again just before they are set.
 	// After a restore, the cache may still hold the spec of the backup.
@@ -213,7 +218,7 @@ func (s State) update(desired Desired, have pool.Detail) (do []kit.Action) {
 		do = append(do, kit.IfStillPlanned(kit.WithEvent{
 			Then: set(desired.Name, setting{"crush_rule", rule, desired.Field}),
 			Event: kit.Event{Reason: ReasonDataMovement,
-				Message: fmt.Sprintf("pool %s now uses CRUSH rule %s; its data (%s) is being moved", desired.Name, rule, Size(stored))},
+				Message: fmt.Sprintf("pool %s now uses CRUSH rule %s; its data (%s) is being moved", desired.Name, rule, Size(storedBytes))},
 		}))
 	}
 
@@ -223,7 +228,7 @@ func (s State) update(desired Desired, have pool.Detail) (do []kit.Action) {
 		changes = slices.Insert(changes, 0, kit.IfStillPlanned(kit.WithEvent{
 			Then: set(desired.Name, setting{"size", strconv.Itoa(desired.size()), desired.Field + ".replicated.size"}),
 			Event: kit.Event{Reason: ReasonDataMovement, Warning: desired.size() < have.Size,
-				Message: fmt.Sprintf("pool %s changed from %d to %d replicas of its data (%s)", desired.Name, have.Size, desired.size(), Size(stored))},
+				Message: fmt.Sprintf("pool %s changed from %d to %d replicas of its data (%s)", desired.Name, have.Size, desired.size(), Size(storedBytes))},
 		}))
 	}
 	if len(changes) > 0 {
@@ -231,8 +236,8 @@ func (s State) update(desired Desired, have pool.Detail) (do []kit.Action) {
 	}
 
 	// This runs only if all changes have succeeded, so a failed change is tried again.
-	if !maps.Equal(before, after) {
-		do = append(do, poolRecord.Of(desired.Name).Save(applied{PoolID: have.ID, Settings: after, Settled: place.settled}))
+	if !maps.Equal(recordBefore, recordAfter) {
+		do = append(do, poolRecord.Of(desired.Name).Save(applied{PoolID: have.ID, Settings: recordAfter, Settled: place.settled}))
 	}
 	return do
 }
@@ -241,12 +246,18 @@ func (s State) update(desired Desired, have pool.Detail) (do []kit.Action) {
 type placement struct {
 	// move means that the pool gets another rule, which moves its data.
 	move bool
-	// settled is the value for applied.Settled, and pending the message for names.ConditionPlacementPending.
-	settled, pending string
+	// settled is the new value of applied.Settled.
+	settled string
+	// pending is the message for names.ConditionPlacementPending if the rule differs from the spec but stays, and otherwise "".
+	pending string
 }
 
 // placement decides whether an existing pool gets another CRUSH rule. That can move all its data, so a mere difference
-// between the rule and the spec is not enough: the user must have asked for the move.
+// between the rule and the spec is not enough. The user must have asked for the move, in one of three ways:
+//
+//   - parameters.crush_rule names another rule.
+//   - enableCrushUpdates is true, and the spec has been edited since the operator recorded its placement as settled.
+//   - enableCrushUpdates is true, and Rook would have moved the pool for this spec too.
 func (s State) placement(desired Desired, have pool.Detail) placement {
 	current, ok := s.ruleByID(have.CrushRule)
 	if !ok || s.Stretch {
@@ -258,18 +269,18 @@ func (s State) placement(desired Desired, have pool.Detail) placement {
 		return placement{move: name != current.Name}
 	}
 
-	// Rules are compared by what they guarantee, so a pool keeps an equivalent rule of any name. asked leaves out the
-	// cluster's default root, so that a change of that default does not count as an edit of the pool's spec.
+	// Rules are compared by what they guarantee, so a pool keeps an equivalent rule of any name. specPlacement leaves out
+	// the cluster's default root, so that a change of that default does not count as an edit of the pool's spec.
 	want := describe(s.desiredRule(desired), desired.size())
 	actual := describe(current, desired.size())
-	asked := describe(State{Root: "*"}.desiredRule(desired), desired.size())
+	specPlacement := describe(State{Root: "*"}.desiredRule(desired), desired.size())
 	if actual == want {
-		return placement{settled: asked}
+		return placement{settled: specPlacement}
 	}
 
-	_, stored := s.Stored(have.ID)
+	_, storedBytes := s.Stored(have.ID)
 	message := fmt.Sprintf("Pool %s uses CRUSH rule %s (%s), but its %s asks for another placement (%s). The change would move its data (%s)",
-		desired.Name, current.Name, actual, desired.Field, want, Size(stored))
+		desired.Name, current.Name, actual, desired.Field, want, Size(storedBytes))
 
 	// Nothing is recorded as settled here, so setting enableCrushUpdates afterwards counts as an edit.
 	if !ptr.Deref(desired.Spec.EnableCrushUpdates, false) {
@@ -279,9 +290,9 @@ func (s State) placement(desired Desired, have pool.Detail) placement {
 	// enableCrushUpdates may have been set for years while Rook ignored the difference, or the rule may have been assigned
 	// by hand. Neither is a request to move data now.
 	old, recorded := s.recorded(have)
-	specEdited := recorded && old.Settled != asked
+	specEdited := recorded && old.Settled != specPlacement
 	if !specEdited && !s.rookWouldReplace(desired, current) {
-		return placement{settled: asked, pending: message + " and does not come from an edit of the spec; set " + desired.Field +
+		return placement{settled: specPlacement, pending: message + " and does not come from an edit of the spec; set " + desired.Field +
 			".enableCrushUpdates to false and then to true to apply it."}
 	}
 

@@ -10,17 +10,27 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
+// Two chunks per failure domain need a multi-step (MSR) rule, which Ceph 18 does not have.
 func TestMultiStepRuleNeedsCeph19(t *testing.T) {
-	d := Desired{Name: "ec", Field: "spec"}
-	d.Spec.ErasureCoded = cephv1.ErasureCodedSpec{DataChunks: 4, CodingChunks: 2, CrushNumFailureDomains: 3, CrushOSDsPerFailureDomain: 2}
+	desired := Desired{Name: "ec", Field: "spec"}
+	desired.Spec.ErasureCoded = cephv1.ErasureCodedSpec{DataChunks: 4, CodingChunks: 2, CrushNumFailureDomains: 3, CrushOSDsPerFailureDomain: 2}
+
 	for version, wantRefused := range map[string]bool{"18.2.7": true, "20.2.4": false} {
-		s, err := Observe(t.Context(), cephtest.Healthy(t, 3, 2, cephtest.Release(version)), &cephv1.ClusterSpec{}, d)
-		if p := s.Plan(d); err != nil || (len(p.Do) == 0) != wantRefused || strings.Contains(p.String(), "needs Ceph 19") != wantRefused {
-			t.Errorf("with Ceph %s, the plan is %s with the error %v, want a refusal that asks for Ceph 19: %t", version, p, err, wantRefused)
+		state, err := Observe(t.Context(), cephtest.Healthy(t, 3, 2, cephtest.Release(version)), &cephv1.ClusterSpec{}, desired)
+		if err != nil {
+			t.Fatalf("with Ceph %s: %v", version, err)
+		}
+
+		plan := state.Plan(desired)
+		doesNothing := len(plan.Do) == 0
+		asksForCeph19 := strings.Contains(plan.String(), "needs Ceph 19")
+		if doesNothing != wantRefused || asksForCeph19 != wantRefused {
+			t.Errorf("with Ceph %s, the plan is %s, want a refusal that asks for Ceph 19: %t", version, plan, wantRefused)
 		}
 	}
 }
 
+// The large pool exceeds mon_max_pg_per_osd on three OSDs. That must be reported as such, even if the pools are created concurrently.
 func TestPoolsCreatedTogetherNameTheLimitOfPGs(t *testing.T) {
 	fake := cephtest.Healthy(t, 3, 1)
 	small := Desired{Name: "small", Field: "spec"}
@@ -29,12 +39,12 @@ func TestPoolsCreatedTogetherNameTheLimitOfPGs(t *testing.T) {
 	large.Spec.Replicated.Size = 3
 	large.Spec.Parameters = map[string]string{"pg_num": "256"}
 
-	s, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, small, large)
+	state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, small, large)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	do := s.PlanTogether(small, large).Do
+	do := state.PlanTogether(small, large).Do
 	if len(do) != 1 {
 		t.Fatalf("actions = %v, want one for both pools", do)
 	}
@@ -44,35 +54,36 @@ func TestPoolsCreatedTogetherNameTheLimitOfPGs(t *testing.T) {
 	}
 }
 
+// A new size and a new CRUSH rule both move data. Each action must be a kit.Confirmed, which checks the live spec again first.
 func TestDataMovesOnlyForTheLiveSpec(t *testing.T) {
 	fake := cephtest.Healthy(t, 3, 1)
-	d := Desired{Name: "vms", Field: "spec"}
-	d.Spec.Replicated.Size = 3
+	desired := Desired{Name: "vms", Field: "spec"}
+	desired.Spec.Replicated.Size = 3
 	plan := func() kit.Each {
-		s, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, d)
+		state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, desired)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return s.Plan(d).Do
+		return state.Plan(desired).Do
 	}
 	if err := carryOut(t.Context(), fake, plan()); err != nil {
 		t.Fatal(err)
 	}
 
-	d.Spec.Replicated.Size = 2
-	d.Spec.FailureDomain = "osd"
-	d.Spec.EnableCrushUpdates = new(true)
+	desired.Spec.Replicated.Size = 2
+	desired.Spec.FailureDomain = "osd"
+	desired.Spec.EnableCrushUpdates = new(true)
 
-	checked := 0
+	confirmed := 0
 	for _, action := range plan() {
 		if each, ok := action.(kit.Each); ok {
-			action = each[0]
+			action = each[0] // the size is the first of the settings
 		}
 		if _, ok := action.(kit.Confirmed); ok {
-			checked++
+			confirmed++
 		}
 	}
-	if checked != 2 {
-		t.Errorf("%d actions are checked live, want those for the size and the rule: %v", checked, plan())
+	if confirmed != 2 {
+		t.Errorf("%d actions are checked live, want those for the size and the rule: %v", confirmed, plan())
 	}
 }

@@ -32,11 +32,11 @@ type Desired struct {
 	Field string
 	// Application is the tag to use unless Spec names one.
 	Application string
-	// FixedApplication makes Application the tag whatever Spec names, which unhandled.OfChild reports.
+	// FixedApplication makes Application the tag even if Spec names another. unhandled.OfChild reports the ignored field.
 	FixedApplication bool
 	Spec             cephv1.PoolSpec
 
-	// ignored has the problem of each parameter that Plan has taken out of Spec. Its value in Ceph stays.
+	// ignored holds the invalid parameters that Plan has taken out of Spec, each with its problem. They keep their values in Ceph.
 	ignored map[string]string
 }
 
@@ -71,10 +71,13 @@ func (d Desired) number(key string) int {
 // State is the observed state of a cluster's pools. It is shared between reconciles and must not
 // be modified.
 type State struct {
+	// Map comes from the OSD map. It gives State the fields Pools, Profiles, RuleUsers, StretchMode and Release.
 	pool.Map
-	Crush   crush.Map
-	Usage   []status.PoolDF
-	Config  []config.Option
+	Crush crush.Map
+	Usage []status.PoolDF
+	// Config is the mons' configuration database.
+	Config []config.Option
+	// Records holds the operator's records in Ceph, among them each pool's poolRecord.
 	Records record.Keys
 	// UnknownParameters has the desired parameters that Ceph does not know.
 	UnknownParameters map[string]bool
@@ -127,8 +130,8 @@ func Observe(ctx context.Context, commander ceph.Commander, cluster *cephv1.Clus
 	return state, err
 }
 
-// probeParameters asks Ceph about the parameters that the operator does not know, so
-// that a misspelled one is ignored and one of a newer release is not.
+// probeParameters returns the desired parameters that neither the operator nor Ceph knows. Asking Ceph tells a misspelled
+// parameter, which is ignored, from one of a newer Ceph release, which is applied.
 func (s State) probeParameters(ctx context.Context, commander ceph.Commander, desired []Desired) (map[string]bool, error) {
 	unknown := map[string]bool{}
 	for _, desiredPool := range desired {
@@ -185,17 +188,17 @@ func (s State) Option(name string) (value string) {
 	return value
 }
 
-// poolRecord is kept in Ceph so that it lives as long as the pool.
+// poolRecord stores what the operator has applied to a pool. It is kept in Ceph, so that it lives as long as the pool.
 const poolRecord = record.InCeph[applied]("castellan/pools/<pool>")
 
 // applied is what the operator has applied to a pool.
 type applied struct {
 	PoolID int `json:"poolID"`
-	// Settings has an entry for each setting that came from the spec. The value is "", except for
-	// settings that are applied once per edit.
+	// Settings has an entry for each setting that came from the spec, so that it can be reset when it leaves the spec. The
+	// value is "", except for PG counts and for settings that Ceph does not show: there it is the value last applied.
 	Settings map[string]string `json:"settings,omitempty"`
-	// Settled is the placement in the spec that is no longer a request to move data: it has been
-	// applied, or the previous operator had ignored it.
+	// Settled describes the placement in the spec, once that is no longer a request to move data: it has been applied, or
+	// the previous operator had ignored it. A spec with another placement has been edited since. See State.placement.
 	Settled string `json:"settledPlacement,omitempty"`
 }
 

@@ -13,11 +13,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// This file derives a pool's CRUSH rule from its spec, and finds, names and removes rules.
+
 const (
-	// shareRulesFrom is the number of rules from which new pools share an equivalent one, to stay
-	// below crush.MaxRules.
+	// shareRulesFrom is the number of CRUSH rules at which a pool stops getting a rule of its own, and shares an equivalent
+	// one. That keeps the cluster below crush.MaxRules.
 	shareRulesFrom = 128
-	// retiredMark is in the name of a rule that is about to be removed.
+	// retiredMark is in the name of a rule that RemoveRule has renamed and is about to remove.
 	retiredMark = "_unused-"
 )
 
@@ -31,7 +33,8 @@ func (s State) rootAndClass(desired Desired) (root, class string) {
 // subtree names the OSDs of one class under a root, as a take step does.
 func subtree(root, class string) string { return strings.TrimSuffix(root+"~"+class, "~") }
 
-// namedRule returns the existing rule that overrides the placement fields, or "".
+// namedRule returns the name of the rule that a pool must use whatever its placement fields say, or "". That is the rule of
+// a stretch cluster, or parameters.crush_rule.
 func (s State) namedRule(desired Desired) string {
 	if s.Stretch {
 		return zones.Rule
@@ -39,7 +42,8 @@ func (s State) namedRule(desired Desired) string {
 	return desired.Spec.Parameters["crush_rule"]
 }
 
-// desiredRule returns the unnamed rule that the placement fields describe.
+// desiredRule returns the rule, without a name, that the placement fields describe: crushRoot, deviceClass, failureDomain,
+// and the layout of the replicas or chunks.
 func (s State) desiredRule(desired Desired) crush.Rule {
 	root, class := s.rootAndClass(desired)
 	domain := desired.Spec.EffectiveFailureDomain()
@@ -80,8 +84,8 @@ func (s State) desiredRule(desired Desired) crush.Rule {
 	return rule(crush.TypeReplicated, take(class), leaves("firstn", 0, domain))
 }
 
-// describe formats what a rule guarantees for a pool of the given size. Rules with the same
-// description are equivalent: names, tuning steps and spellings of "as many as needed" are left out.
+// describe formats what a rule guarantees for a pool of the given size, such as "from default~ssd, by rack, 2 by host".
+// Rules with the same description are equivalent: names, tuning steps and spellings of "as many as needed" are left out.
 func describe(rule crush.Rule, size int) string {
 	var parts []string
 	for i, step := range rule.Steps {
@@ -111,17 +115,18 @@ func describe(rule crush.Rule, size int) string {
 // isSimple reports whether `osd crush rule create-replicated` creates rules of this form: take, choose, emit.
 func isSimple(r crush.Rule) bool { return r.Type == crush.TypeReplicated && len(r.Steps) == 3 }
 
-// rookWouldReplace reports whether a pool gets a new rule although its spec was not edited. Rook applies
-// only an explicit domain or class to a simple rule. Any other difference may be years old or made
-// by hand, and is not a request to move data.
+// rookWouldReplace reports whether Rook would replace the pool's current rule for this spec. If so, the pool gets a new rule
+// even though its spec was not edited. Rook applies only an explicit failureDomain or deviceClass, and only to a simple
+// rule. Any other difference may be years old or made by hand, and is not a request to move data.
 func (s State) rookWouldReplace(desired Desired, current crush.Rule) bool {
 	if !isSimple(current) || !isSimple(s.desiredRule(desired)) {
 		return false
 	}
 
-	_, class, _ := strings.Cut(current.Steps[0].ItemName, "~")
+	takeStep, chooseStep := current.Steps[0], current.Steps[1]
+	_, class, _ := strings.Cut(takeStep.ItemName, "~")
 	otherClass := desired.Spec.DeviceClass != "" && desired.Spec.DeviceClass != class
-	otherDomain := desired.Spec.FailureDomain != "" && desired.Spec.FailureDomain != current.Steps[1].Type
+	otherDomain := desired.Spec.FailureDomain != "" && desired.Spec.FailureDomain != chooseStep.Type
 	return otherClass || otherDomain
 }
 
@@ -222,7 +227,7 @@ func (s State) namedAfter(rule crush.Rule, pool string) bool {
 	return name == pool || (ok && s.hasType(domain))
 }
 
-// UnusedRules returns the rules of no pool, except those that Ceph needs to create its own pools.
+// UnusedRules returns the rules that no pool uses, except the stretch rule and those that Ceph needs to create its own pools.
 func (s State) UnusedRules() (unused []crush.Rule) {
 	firstReplicated, _ := s.findRule(func(rule crush.Rule) bool { return rule.Type == crush.TypeReplicated })
 	reservedNames := []string{firstReplicated.Name, "replicated_rule", zones.Rule}

@@ -16,32 +16,37 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/spectest"
 )
 
+// TestRookSemantics checks what the fields of a PoolSpec mean, and says where that differs from Rook. Each row has a name,
+// a spec, a function that computes one effect of the spec, and the expected effect as text.
 func TestRookSemantics(t *testing.T) {
-	s := State{Root: "top"}
-	desired := func(o *cephv1.CephBlockPool) Desired {
-		return Desired{Name: o.Name, Field: "spec", Application: "rbd", Spec: o.Spec.PoolSpec}
+	emptyCluster := State{Root: "top"}
+	desired := func(blockPool *cephv1.CephBlockPool) Desired {
+		return Desired{Name: blockPool.Name, Field: "spec", Application: "rbd", Spec: blockPool.Spec.PoolSpec}
 	}
-	rule := func(o *cephv1.CephBlockPool) any { return describe(s.desiredRule(desired(o)), desired(o).size()) }
-	refused := func(o *cephv1.CephBlockPool) any { return s.validate(desired(o)) != nil }
-	tag := func(o *cephv1.CephBlockPool) any { return desired(o).Tag() }
+	rule := func(blockPool *cephv1.CephBlockPool) any {
+		return describe(emptyCluster.desiredRule(desired(blockPool)), desired(blockPool).size())
+	}
+	refused := func(blockPool *cephv1.CephBlockPool) any { return emptyCluster.validate(desired(blockPool)) != nil }
+	tag := func(blockPool *cephv1.CephBlockPool) any { return desired(blockPool).Tag() }
 
-	values := func(application string) func(*cephv1.CephBlockPool) any {
-		return func(o *cephv1.CephBlockPool) any {
+	settingsFor := func(application string) func(*cephv1.CephBlockPool) any {
+		return func(blockPool *cephv1.CephBlockPool) any {
 			all := map[string]string{}
-			for key, v := range (Desired{Application: application, Spec: o.Spec.PoolSpec}).settings() {
+			for key, v := range (Desired{Application: application, Spec: blockPool.Spec.PoolSpec}).settings() {
 				all[key] = v.value
 			}
 			return all
 		}
 	}
-	inStore := func(o *cephv1.CephBlockPool) any {
-		return withoutEffect([]Desired{{Field: "spec", Application: "rgw", Spec: o.Spec.PoolSpec}})
+	ignoredInObjectStore := func(blockPool *cephv1.CephBlockPool) any {
+		return withoutEffect([]Desired{{Field: "spec", Application: "rgw", Spec: blockPool.Spec.PoolSpec}})
 	}
 
-	// editOf applies the spec before, and reports whether the row's spec then plans the action.
-	editOf := func(before, action string) func(*cephv1.CephBlockPool) any {
-		return func(o *cephv1.CephBlockPool) any {
-			old := Desired{Name: o.Name, Field: "spec", Application: "rbd"}
+	// editFrom first creates the pool with the spec before. It then reports whether the row's spec, as an edit of that pool,
+	// plans an action whose description contains action.
+	editFrom := func(before, action string) func(*cephv1.CephBlockPool) any {
+		return func(blockPool *cephv1.CephBlockPool) any {
+			old := Desired{Name: blockPool.Name, Field: "spec", Application: "rbd"}
 			if err := yaml.UnmarshalStrict([]byte("{"+before+"}"), &old.Spec); err != nil {
 				return err
 			}
@@ -54,11 +59,12 @@ func TestRookSemantics(t *testing.T) {
 				}
 				do := state.Plan(old).Do
 				if len(do) == 0 {
-					scaled := state.Pools[o.Name] // as by the autoscaler
+					// The pool matches the old spec. The autoscaler now doubles its PGs.
+					scaled := state.Pools[blockPool.Name]
 					scaled.PGNum *= 2
 					scaled.PGNumTarget *= 2
-					state.Pools[o.Name] = scaled
-					return strings.Contains(fmt.Sprint(state.Plan(desired(o)).Do), action)
+					state.Pools[blockPool.Name] = scaled
+					return strings.Contains(fmt.Sprint(state.Plan(desired(blockPool)).Do), action)
 				}
 				if err := carryOut(t.Context(), fake, kit.Each(do)); err != nil {
 					return err
@@ -68,12 +74,12 @@ func TestRookSemantics(t *testing.T) {
 		}
 	}
 
-	const three = `replicated: {size: 3}`
-	const coded = `erasureCoded: {dataChunks: 2, codingChunks: 1}, enableCrushUpdates: true`
-	profile := func(o *cephv1.CephBlockPool) any {
+	const threeReplicas = `replicated: {size: 3}`
+	const erasureCoded = `erasureCoded: {dataChunks: 2, codingChunks: 1}, enableCrushUpdates: true`
+	copiesDefaultProfile := func(blockPool *cephv1.CephBlockPool) any {
 		var state State
 		state.Profiles = map[string]pool.Profile{"default": {"plugin": "isa", "technique": "cauchy"}}
-		sent := fmt.Sprintf("%#v", state.ensureProfile(desired(o)))
+		sent := fmt.Sprintf("%#v", state.ensureProfile(desired(blockPool)))
 		return strings.Contains(sent, "plugin=isa") && strings.Contains(sent, "technique=cauchy")
 	}
 
@@ -88,7 +94,7 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "requireSafeReplicaSize refuses a pool with one replica",
 		`replicated: {size: 1, requireSafeReplicaSize: true}`, refused, "true")
 	spectest.Row(t, "an edit of the number of replicas is applied",
-		`replicated: {size: 2}`, editOf(three, "replicated.size"), "true")
+		`replicated: {size: 2}`, editFrom(threeReplicas, "replicated.size"), "true")
 	spectest.Row(t, "replicasPerFailureDomain spreads the replicas of each domain over hosts",
 		`failureDomain: rack, replicated: {size: 4, replicasPerFailureDomain: 2}`, rule, "from top, by rack, 2 by host")
 	spectest.Row(t, "a size that is no multiple of replicasPerFailureDomain is refused",
@@ -98,35 +104,36 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "hybridStorage puts one replica on the primary class and the others on the secondary",
 		`replicated: {size: 3, hybridStorage: {primaryDeviceClass: ssd, secondaryDeviceClass: hdd}}`, rule, "from top~ssd, 1 by host, from top~hdd, by host")
 	spectest.Row(t, "an edit of the failure domain moves no data without enableCrushUpdates",
-		`replicated: {size: 3}, failureDomain: osd`, editOf(three, "crush_rule"), "false")
+		`replicated: {size: 3}, failureDomain: osd`, editFrom(threeReplicas, "crush_rule"), "false")
 	spectest.Row(t, "an edit of the failure domain changes the CRUSH rule with enableCrushUpdates",
-		`replicated: {size: 3}, failureDomain: osd, enableCrushUpdates: true`, editOf(three, "crush_rule"), "true")
+		`replicated: {size: 3}, failureDomain: osd, enableCrushUpdates: true`, editFrom(threeReplicas, "crush_rule"), "true")
 	spectest.Row(t, "enableCrushUpdates changes the rule of an erasure coded pool too, unlike in Rook",
-		`erasureCoded: {dataChunks: 2, codingChunks: 1}, failureDomain: osd, enableCrushUpdates: true`, editOf(coded, "crush_rule"), "true")
+		`erasureCoded: {dataChunks: 2, codingChunks: 1}, failureDomain: osd, enableCrushUpdates: true`, editFrom(erasureCoded, "crush_rule"), "true")
 	spectest.Row(t, "an erasure coded pool inherits the cluster's CRUSH root, unlike in Rook",
 		`erasureCoded: {dataChunks: 2, codingChunks: 1}`, rule, "from top, by host")
 	spectest.Row(t, "an erasure coded block pool allows overwrites",
-		`erasureCoded: {dataChunks: 2, codingChunks: 1}`, values("rbd"), "map[allow_ec_overwrites:true]")
+		`erasureCoded: {dataChunks: 2, codingChunks: 1}`, settingsFor("rbd"), "map[allow_ec_overwrites:true]")
 	spectest.Row(t, "an erasure coded pool of an object store does not allow overwrites, unlike in Rook",
-		`erasureCoded: {dataChunks: 2, codingChunks: 1}`, values("rgw"), "map[]")
+		`erasureCoded: {dataChunks: 2, codingChunks: 1}`, settingsFor("rgw"), "map[]")
 	spectest.Row(t, "the parameter compression_mode overrides compressionMode",
-		`compressionMode: force, parameters: {compression_mode: passive}`, values("rbd"), "map[compression_mode:passive]")
+		`compressionMode: force, parameters: {compression_mode: passive}`, settingsFor("rbd"), "map[compression_mode:passive]")
 	spectest.Row(t, "the quota maxSize overrides maxBytes",
-		`quotas: {maxSize: 1Ki, maxBytes: 5}`, values("rbd"), "map[max_bytes:1024]")
+		`quotas: {maxSize: 1Ki, maxBytes: 5}`, settingsFor("rbd"), "map[max_bytes:1024]")
 	spectest.Row(t, "a removed parameter is reset, unlike in Rook",
-		`replicated: {size: 3}`, editOf(three+`, parameters: {nodelete: "true"}`, "removed from spec"), "true")
+		`replicated: {size: 3}`, editFrom(threeReplicas+`, parameters: {nodelete: "true"}`, "removed from spec"), "true")
 	spectest.Row(t, "a block pool's default application is rbd",
 		``, tag, "rbd")
 	spectest.Row(t, "mirroring of an object store's pool is reported as ignored, unlike in Rook",
-		`mirroring: {enabled: true}`, inStore, "[spec.mirroring applies only to a CephBlockPool.]")
+		`mirroring: {enabled: true}`, ignoredInObjectStore, "[spec.mirroring applies only to a CephBlockPool.]")
 	spectest.Row(t, "an erasure coded pool without an algorithm copies Ceph's default profile",
-		`erasureCoded: {dataChunks: 2, codingChunks: 1}`, profile, "true")
+		`erasureCoded: {dataChunks: 2, codingChunks: 1}`, copiesDefaultProfile, "true")
 	spectest.Row(t, "an edit of pg_num is applied",
-		`replicated: {size: 3}, parameters: {pg_num: "64"}`, editOf(three+`, parameters: {pg_num: "16"}`, "pg_num"), "true")
+		`replicated: {size: 3}, parameters: {pg_num: "64"}`, editFrom(threeReplicas+`, parameters: {pg_num: "16"}`, "pg_num"), "true")
 	spectest.Row(t, "an unchanged pg_num does not undo the autoscaler's work, unlike in Rook",
-		`replicated: {size: 3}, parameters: {pg_num: "16"}`, editOf(three+`, parameters: {pg_num: "16"}`, "pg_num"), "false")
+		`replicated: {size: 3}, parameters: {pg_num: "16"}`, editFrom(threeReplicas+`, parameters: {pg_num: "16"}`, "pg_num"), "false")
 }
 
+// carryOut sends the Ceph commands of an action, which is a change or a kit.Each of them.
 func carryOut(ctx context.Context, c ceph.Commander, action kit.Action) error {
 	each, ok := action.(kit.Each)
 	if !ok {

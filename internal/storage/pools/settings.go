@@ -63,9 +63,11 @@ func (d Desired) settings() map[string]setting {
 // succeeds on the retry.
 //
 // It also returns two versions of applied.Settings, because the operator can crash between saving the record and
-// changing the pool. before is saved ahead of the changes, and has every key that may be set in Ceph because of the
-// spec. after is saved once the changes have succeeded: it drops the keys that were reset, and has the new values.
-func (s State) planSettings(desired Desired, have pool.Detail) (changes kit.Each, before, after map[string]string) {
+// changing the pool:
+//
+//   - recordBefore is saved ahead of the changes. It has every key that may be set in Ceph because of the spec.
+//   - recordAfter is saved once the changes have succeeded. It drops the keys that were reset, and has the new values.
+func (s State) planSettings(desired Desired, have pool.Detail) (changes kit.Each, recordBefore, recordAfter map[string]string) {
 	old, recorded := s.recorded(have)
 	want := desired.settings()
 
@@ -75,8 +77,8 @@ func (s State) planSettings(desired Desired, have pool.Detail) (changes kit.Each
 		delete(old.Settings, "min_size")
 	}
 
-	before = map[string]string{}
-	after = map[string]string{}
+	recordBefore = map[string]string{}
+	recordAfter = map[string]string{}
 
 	// A setting that has left the spec returns to its default. Only recorded keys are reset, so a setting that the
 	// user made in Ceph is left alone.
@@ -84,11 +86,11 @@ func (s State) planSettings(desired Desired, have pool.Detail) (changes kit.Each
 		if _, wanted := want[key]; wanted {
 			continue
 		}
-		before[key] = old.Settings[key]
+		recordBefore[key] = old.Settings[key]
 
 		// An invalid value is not a removal. The pool keeps what it has, and the key stays in the record.
 		if desired.ignored[key] != "" {
-			after[key] = old.Settings[key]
+			recordAfter[key] = old.Settings[key]
 			continue
 		}
 
@@ -106,17 +108,17 @@ func (s State) planSettings(desired Desired, have pool.Detail) (changes kit.Each
 		isPGCount := key == "pg_num" || key == "pgp_num"
 		hiddenByCeph := current == "" && !isPGCount
 
-		// A pool that has no record is new or adopted. Its PG count is not an edit.
+		// A pool that has no record is new or adopted. The PG count in its spec is not an edit, so it counts as applied.
 		if isPGCount && !recorded {
 			lastApplied = wanted.value
 		}
 
 		// The key is recorded before the change, so that it can be reset even after a crash. The value is recorded
 		// afterwards, and only where Ceph cannot tell us what we applied.
-		before[key] = lastApplied
-		after[key] = ""
+		recordBefore[key] = lastApplied
+		recordAfter[key] = ""
 		if isPGCount || hiddenByCeph {
-			after[key] = wanted.value
+			recordAfter[key] = wanted.value
 		}
 
 		// With the autoscaler on, a PG count is applied once per edit. Undoing the autoscaler's work would split and
@@ -137,8 +139,9 @@ func (s State) planSettings(desired Desired, have pool.Detail) (changes kit.Each
 		// set before, because that may undo a change made in Ceph.
 		var action kit.Action = set(desired.Name, wanted)
 		if isPGCount {
-			_, stored := s.Stored(have.ID)
-			message := fmt.Sprintf("%s of pool %s changed from %s to %s; part of its data (%s) is being moved", key, desired.Name, current, wanted.value, Size(stored))
+			_, storedBytes := s.Stored(have.ID)
+			message := fmt.Sprintf("%s of pool %s changed from %s to %s; part of its data (%s) is being moved",
+				key, desired.Name, current, wanted.value, Size(storedBytes))
 			action = kit.WithEvent{Then: action, Event: kit.Event{Reason: ReasonDataMovement, Message: message}}
 		} else if appliedBefore {
 			action = kit.WithEvent{Then: action, Event: options.Replaced(key+" of pool "+desired.Name, wanted.field)}
@@ -146,11 +149,11 @@ func (s State) planSettings(desired Desired, have pool.Detail) (changes kit.Each
 		changes = append(changes, action)
 	}
 
-	return changes, before, after
+	return changes, recordBefore, recordAfter
 }
 
-// defaultOf returns a setting's current value and the one that a new pool would have, or "" if it cannot be reset. The
-// mons' configuration can change some of those defaults.
+// defaultOf returns a setting's current value, and the value to reset it to: the one that a new pool would have. reset is ""
+// if the setting cannot be reset. The mons' configuration can change some of those defaults.
 func (s State) defaultOf(desired Desired, have pool.Detail, key string) (current, reset string) {
 	current, reset = have.Setting(key)
 
@@ -175,4 +178,5 @@ func (s State) defaultOf(desired Desired, have pool.Detail, key string) (current
 	return current, reset
 }
 
+// set returns the command that applies a setting to the named pool. Ceph's refusal is reported against the setting's field.
 func set(name string, s setting) ceph.Change { return pool.Set(name, s.key, s.value).For(s.field) }

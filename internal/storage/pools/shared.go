@@ -7,10 +7,12 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
-// Use is a reference to an existing pool. Omap means that the pool must be replicated.
+// Use is a spec field that refers to an existing pool.
 type Use struct {
+	// Field is the field's path, and Pool its value.
 	Field, Pool string
-	Omap        bool
+	// Omap means that the pool stores omap data. It must then be replicated, because erasure coding does not support omap.
+	Omap bool
 }
 
 // Shared returns the pools that the sharedPools of an object store or zone name.

@@ -10,31 +10,57 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 )
 
+// Each case changes a stretch cluster that has its CRUSH rule, or the spec of a new pool with four replicas.
 func TestStretchPools(t *testing.T) {
-	for want, change := range map[string]func(*State, *cephv1.PoolSpec){
-		"do: creating pool vms":    func(*State, *cephv1.PoolSpec) {},
-		"needs OSDs in both zones": func(s *State, _ *cephv1.PoolSpec) { s.Crush.Rules = nil },
-		"only two replicas":        func(s *State, _ *cephv1.PoolSpec) { s.StretchMode.Degraded = 1 },
-		"spec.replicated.size":     func(_ *State, p *cephv1.PoolSpec) { p.Replicated.Size = 2 },
-		"spec.erasureCoded": func(_ *State, p *cephv1.PoolSpec) {
-			p.Replicated.Size = 0
-			p.ErasureCoded.DataChunks = 2
-			p.ErasureCoded.CodingChunks = 2
+	for name, c := range map[string]struct {
+		change func(*State, *cephv1.PoolSpec)
+		// want is a part of the printed plan.
+		want        string
+		wantActions bool
+	}{
+		"a valid pool is created": {
+			change:      func(*State, *cephv1.PoolSpec) {},
+			want:        "do: creating pool vms",
+			wantActions: true,
 		},
-		"spec.parameters.min_size has no effect": func(s *State, p *cephv1.PoolSpec) {
-			s.Pools = map[string]pool.Detail{"vms": {Name: "vms", Size: 4, MinSize: 1}}
-			s.Records = map[string]string{string(poolRecord.Of("vms")): "{}"}
-			p.Parameters = map[string]string{"min_size": "2"}
+		"the rule does not exist yet": {
+			change: func(s *State, _ *cephv1.PoolSpec) { s.Crush.Rules = nil },
+			want:   "needs OSDs in both zones",
+		},
+		"a zone is lost": {
+			change: func(s *State, _ *cephv1.PoolSpec) { s.StretchMode.Degraded = 1 },
+			want:   "only two replicas",
+		},
+		"two replicas are refused": {
+			change: func(_ *State, p *cephv1.PoolSpec) { p.Replicated.Size = 2 },
+			want:   "spec.replicated.size",
+		},
+		"erasure coding is refused": {
+			change: func(_ *State, p *cephv1.PoolSpec) {
+				p.Replicated.Size = 0
+				p.ErasureCoded.DataChunks = 2
+				p.ErasureCoded.CodingChunks = 2
+			},
+			want: "spec.erasureCoded",
+		},
+		"the min_size of an existing pool is left to Ceph": {
+			change: func(s *State, p *cephv1.PoolSpec) {
+				s.Pools = map[string]pool.Detail{"vms": {Name: "vms", Size: 4, MinSize: 1}}
+				s.Records = map[string]string{string(poolRecord.Of("vms")): "{}"}
+				p.Parameters = map[string]string{"min_size": "2"}
+			},
+			want: "spec.parameters.min_size has no effect",
 		},
 	} {
-		s := State{Stretch: true}
-		d := Desired{Name: "vms", Field: "spec"}
-		s.Crush.Rules = []crush.Rule{{Name: zones.Rule}}
-		d.Spec.Replicated.Size = 4
-		change(&s, &d.Spec)
+		state := State{Stretch: true}
+		state.Crush.Rules = []crush.Rule{{Name: zones.Rule}}
+		desired := Desired{Name: "vms", Field: "spec"}
+		desired.Spec.Replicated.Size = 4
+		c.change(&state, &desired.Spec)
 
-		if p := s.Plan(d); !strings.Contains(p.String(), want) || strings.HasPrefix(want, "do:") != (len(p.Do) > 0) {
-			t.Errorf("the plan is %s, want %q, and actions only to create the pool", p, want)
+		plan := state.Plan(desired)
+		if hasActions := len(plan.Do) > 0; !strings.Contains(plan.String(), c.want) || hasActions != c.wantActions {
+			t.Errorf("%s: the plan is %s, want %q, and actions: %t", name, plan, c.want, c.wantActions)
 		}
 	}
 }

@@ -43,7 +43,7 @@ type change interface {
 	Do(ctx context.Context, c ceph.Commander) error
 }
 
-// splitLeadingChanges splits actions before the first one that is not a single command.
+// splitLeadingChanges splits actions into the single Ceph commands at their start, and everything from the first other action on.
 func splitLeadingChanges(actions []kit.Action) (leading []change, rest []kit.Action) {
 	for i, action := range actions {
 		switch action.(type) {
@@ -70,7 +70,7 @@ func (t together) Steps() (steps kit.Each) {
 	return steps
 }
 
-// Do returns the error of the first sequence that has one.
+// Do runs the sequences concurrently, each until its first error. It returns the error of the first sequence that failed.
 func (t together) Do(ctx context.Context, commander ceph.Commander) error {
 	var wg sync.WaitGroup
 	errs := make([]error, len(t))

@@ -16,6 +16,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// This file compares a pool's spec with the CRUSH map. It refuses a placement that is impossible, and warns of one that is risky.
+
+// hasType reports whether the CRUSH map has a bucket type, such as "rack".
 func (s State) hasType(name string) bool {
 	for _, t := range s.Crush.Types {
 		if t.Name == name {
@@ -25,25 +28,26 @@ func (s State) hasType(name string) bool {
 	return false
 }
 
-// domains returns the IDs of the items of one type that hold weighted OSDs of a subtree.
-func (s State) domains(subtree, kind string) sets.Set[int] {
+// domains returns the IDs of the failure domains of one type, such as "host" or "osd", that can take data in a subtree such
+// as "default~ssd". A domain can take data if it holds an OSD of the subtree's class with a weight above 0.
+func (s State) domains(subtree, domainType string) sets.Set[int] {
 	root, class, _ := strings.Cut(subtree, "~")
 	buckets := map[int]*crush.Bucket{}
-	usable := sets.New[int]()
+	osdsOfClass := sets.New[int]()
 	found := sets.New[int]()
 
 	for _, dev := range s.Crush.Devices {
 		if class == "" || dev.Class == class {
-			usable.Insert(dev.ID)
+			osdsOfClass.Insert(dev.ID)
 		}
 	}
 
-	var top *crush.Bucket
+	var rootBucket *crush.Bucket
 	for i := range s.Crush.Buckets {
 		bucket := &s.Crush.Buckets[i]
 		buckets[bucket.ID] = bucket
 		if bucket.Name == root {
-			top = bucket
+			rootBucket = bucket
 		}
 	}
 
@@ -54,7 +58,7 @@ func (s State) domains(subtree, kind string) sets.Set[int] {
 			child := buckets[item.ID]
 			isBucket := child != nil
 			bucketWithOSDs := isBucket && walk(child)
-			weightedOSD := usable.Has(item.ID) && item.Weight > 0
+			weightedOSD := osdsOfClass.Has(item.ID) && item.Weight > 0
 			if !bucketWithOSDs && !weightedOSD {
 				continue
 			}
@@ -64,21 +68,22 @@ func (s State) domains(subtree, kind string) sets.Set[int] {
 			if isBucket {
 				itemType = child.TypeName
 			}
-			if itemType == kind {
+			if itemType == domainType {
 				found.Insert(item.ID)
 			}
 		}
 		return hasOSDs
 	}
 
-	if top != nil {
-		walk(top)
+	if rootBucket != nil {
+		walk(rootBucket)
 	}
 	return found
 }
 
 // placeableReplicas returns an upper bound of the number of replicas that a rule can place.
 func (s State) placeableReplicas(rule crush.Rule) (total int) {
+	// from is the subtree of the last take step. chosen is the number of items that the steps since then have selected.
 	from := ""
 	chosen := 0
 	for _, step := range rule.Steps {
@@ -120,14 +125,15 @@ func (s State) checkTopology(desired Desired) *kit.Wait {
 			Hint: "if this lasts, run kubectl castellan why cluster", For: 2 * time.Second}
 	}
 
-	refuse := func(field, problem string) *kit.Wait {
+	refuseSpec := func(field, problem string) *kit.Wait {
 		message, hint := cephv1.SplitHint(problem)
 		return &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: desired.Field + "." + field + ": " + message, Hint: hint, For: 5 * time.Second, Blocked: true}
 	}
 
-	// The OSDs of a new cluster appear one by one, so a new pool has not failed yet.
-	lacks := func(field, problem string) *kit.Wait {
-		wait := refuse(field, problem)
+	// lacksOSDs is refuseSpec for a problem that more OSDs can solve. The OSDs of a new cluster appear one by one, so a new
+	// pool gets the reason ReasonNoOSDs, and does not count as invalid.
+	lacksOSDs := func(field, problem string) *kit.Wait {
+		wait := refuseSpec(field, problem)
 		if !exists {
 			wait.Reason = ReasonNoOSDs
 		}
@@ -140,14 +146,14 @@ func (s State) checkTopology(desired Desired) *kit.Wait {
 		var ok bool
 		rule, ok = s.ruleByName(name)
 		if !ok {
-			return refuse("parameters.crush_rule", "CRUSH rule "+name+" does not exist")
+			return refuseSpec("parameters.crush_rule", "CRUSH rule "+name+" does not exist")
 		}
 	} else if exists && !moves {
 		rule, _ = s.ruleByID(have.CrushRule)
 	} else if field, problem := s.unknownName(desired); strings.HasSuffix(field, "ailureDomain") {
-		return refuse(field, problem) // failureDomain or subFailureDomain: new OSDs bring no new CRUSH type
+		return refuseSpec(field, problem) // failureDomain or subFailureDomain names an unknown type, which more OSDs do not solve
 	} else if field != "" {
-		return lacks(field, problem)
+		return lacksOSDs(field, problem)
 	}
 
 	field := "replicated.size"
@@ -164,7 +170,7 @@ func (s State) checkTopology(desired Desired) *kit.Wait {
 
 	placeable := s.placeableReplicas(rule)
 	if placeable < needed {
-		wait := lacks(field, fmt.Sprintf("pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s)",
+		wait := lacksOSDs(field, fmt.Sprintf("pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s)",
 			desired.Name, desired.size(), placeable, describe(rule, desired.size())))
 		wait.Hint = "add OSDs in more failure domains, or change " + desired.Field + ".failureDomain"
 		if desired.Spec.IsReplicated() && placeable >= 3 { // with two copies, Ceph accepts writes to a single one
@@ -176,12 +182,13 @@ func (s State) checkTopology(desired Desired) *kit.Wait {
 		return wait
 	}
 	if placeable < desired.number("min_size") {
-		return lacks("parameters.min_size", fmt.Sprintf("would stop all I/O, because the CRUSH map can place only %d replicas of pool %s", placeable, desired.Name))
+		return lacksOSDs("parameters.min_size",
+			fmt.Sprintf("would stop all I/O, because the CRUSH map can place only %d replicas of pool %s", placeable, desired.Name))
 	}
 	return nil
 }
 
-// unknownName returns the first field that names something the CRUSH map does not have.
+// unknownName returns the first field that names a root, type or device class which the CRUSH map does not have, with the problem.
 func (s State) unknownName(desired Desired) (field, problem string) {
 	root, class := s.rootAndClass(desired)
 	if !slices.ContainsFunc(s.Crush.Buckets, func(b crush.Bucket) bool { return b.Name == root }) {
@@ -216,26 +223,30 @@ func (s State) unknownName(desired Desired) (field, problem string) {
 func (s State) shortageWarning(desired Desired) string {
 	have, exists := s.Pools[desired.Name]
 	size := desired.size()
+
+	// Plan does not change the size of an erasure coded pool, or of a pool in a stretch cluster.
 	if exists && (s.Stretch || !desired.Spec.IsReplicated()) {
 		size = have.Size
 	}
 
+	// The rule to judge is that of the existing pool, or else the one that a new pool will get. A new pool of a stretch
+	// cluster gets no warning.
 	var rule crush.Rule
-	known := true
-	name := s.namedRule(desired)
+	ruleKnown := true
+	ruleName := s.namedRule(desired)
 	switch {
 	case exists:
-		rule, known = s.ruleByID(have.CrushRule)
+		rule, ruleKnown = s.ruleByID(have.CrushRule)
 	case s.Stretch:
-		known = false
-	case name != "":
-		rule, known = s.ruleByName(name)
+		ruleKnown = false
+	case ruleName != "":
+		rule, ruleKnown = s.ruleByName(ruleName)
 	default:
 		rule = s.desiredRule(desired)
 	}
 
 	placeable := s.placeableReplicas(rule)
-	if !known || placeable >= size {
+	if !ruleKnown || placeable >= size {
 		return ""
 	}
 
@@ -272,7 +283,8 @@ func (s State) singleCopyWarning(d Desired, have pool.Detail) string {
 		`%s, or accept the risk by setting %s.parameters.min_size to "1".`, d.Name, remedy, d.Field)
 }
 
-// redundancyWarning returns the message for names.ConditionRedundancyReduced about an existing pool's spec, or "".
+// redundancyWarning returns the message for names.ConditionRedundancyReduced about an existing pool that has one replica, or
+// whose hybrid rule may put two replicas in one failure domain. Otherwise it returns "".
 func (s State) redundancyWarning(desired Desired, have pool.Detail) string {
 	// Setting requireSafeReplicaSize to false shows that the single replica is intended.
 	if have.Size == 1 && desired.Spec.Replicated.RequireSafeReplicaSize == nil {
@@ -304,25 +316,26 @@ func (s State) overlapWarning(have pool.Detail) string {
 		return ""
 	}
 
-	roots := map[int]string{}
-	distinct := sets.New[string]()
+	rootByRule := map[int]string{}
+	rootsInUse := sets.New[string]()
 	for _, rule := range s.Crush.Rules {
 		i := slices.IndexFunc(rule.Steps, func(step crush.Step) bool { return step.Op == "take" })
 		if i >= 0 && s.RuleUsers[rule.ID] > 0 {
-			roots[rule.ID] = rule.Steps[i].ItemName
-			distinct.Insert(roots[rule.ID])
+			rootByRule[rule.ID] = rule.Steps[i].ItemName
+			rootsInUse.Insert(rootByRule[rule.ID])
 		}
 	}
 
-	own := roots[have.CrushRule]
-	for _, root := range sets.List(distinct.Delete(own)) {
-		if s.domains(own, "osd").Intersection(s.domains(root, "osd")).Len() == 0 {
+	// The message names the first pool whose root is another one, but shares an OSD with this pool's root.
+	ownRoot := rootByRule[have.CrushRule]
+	for _, root := range sets.List(rootsInUse.Delete(ownRoot)) {
+		if s.domains(ownRoot, "osd").Intersection(s.domains(root, "osd")).Len() == 0 {
 			continue
 		}
 		for _, name := range slices.Sorted(maps.Keys(s.Pools)) {
-			if roots[s.Pools[name].CrushRule] == root {
+			if rootByRule[s.Pools[name].CrushRule] == root {
 				return fmt.Sprintf("The PG autoscaler skips pool %s because its root %s overlaps root %s of pool %s. Give every pool a deviceClass, including .mgr.",
-					have.Name, own, root, name)
+					have.Name, ownRoot, root, name)
 			}
 		}
 	}

@@ -19,8 +19,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
 
-// Ceph's limits.
-const maxReplicas, maxChunks = 10, 255
+// Ceph's limits for a replicated and for an erasure coded pool.
+const (
+	maxReplicas = 10
+	maxChunks   = 255
+)
 
 // validate returns a terminal error for a spec that cannot be applied.
 func (s State) validate(desired Desired) error {
@@ -30,14 +33,16 @@ func (s State) validate(desired Desired) error {
 	return cmp.Or(s.validateLayout(desired), validateQuota(desired), s.validateImmutable(desired))
 }
 
+// invalid returns a terminal error about a field within the pool's spec.
 func (d Desired) invalid(field, format string, args ...any) error {
 	return kit.Terminal(d.Field+"."+field, format, args...)
 }
 
+// validateLayout checks the numbers of replicas or chunks, and how they are divided among failure domains.
 func (s State) validateLayout(desired Desired) error {
 	replicated := desired.Spec.Replicated
 	erasure := desired.Spec.ErasureCoded
-	twoStep := desired.Spec.IsReplicated() && replicated.ReplicasPerFailureDomain > 1
+	severalPerDomain := desired.Spec.IsReplicated() && replicated.ReplicasPerFailureDomain > 1
 
 	// By default, size 1 is refused only for a pool that has more replicas now. A new pool of size 1 gets a warning
 	// instead.
@@ -56,9 +61,9 @@ func (s State) validateLayout(desired Desired) error {
 		return desired.invalid("replicated.size", "Ceph allows at most %d replicas", maxReplicas)
 	case replicated.Size == 1 && requireSafeSize:
 		return desired.invalid("replicated.size", "size 1 has no redundancy; set requireSafeReplicaSize to false to accept the loss of data")
-	case twoStep && (replicated.Size%replicated.ReplicasPerFailureDomain != 0 || replicated.Size == replicated.ReplicasPerFailureDomain):
+	case severalPerDomain && (replicated.Size%replicated.ReplicasPerFailureDomain != 0 || replicated.Size == replicated.ReplicasPerFailureDomain):
 		return desired.invalid("replicated.replicasPerFailureDomain", "must divide size %d and be smaller than it", replicated.Size)
-	case twoStep && !s.Stretch && replicated.EffectiveSubFailureDomain() == desired.Spec.EffectiveFailureDomain():
+	case severalPerDomain && !s.Stretch && replicated.EffectiveSubFailureDomain() == desired.Spec.EffectiveFailureDomain():
 		return desired.invalid("replicated.subFailureDomain", "must differ from the failure domain, %s", desired.Spec.EffectiveFailureDomain())
 
 	case desired.Spec.IsReplicated():
@@ -76,11 +81,13 @@ func (s State) validateLayout(desired Desired) error {
 // tierParameter matches the parameters that Ceph accepts only for a cache tier.
 var tierParameter = regexp.MustCompile(`^(cache_|hit_set_|target_max_)|^use_gmt_hitset$|_recency_for_promote$`)
 
-// withoutInvalidParameters moves the parameters that Ceph would reject to desired.ignored. Rook only logs them.
-// An invalid size or crush_rule is refused instead, because ignoring it could move data.
+// withoutInvalidParameters moves the parameters that Ceph would reject from the spec to desired.ignored. They do not block
+// the pool, because Rook only logs them. An invalid size or crush_rule stays in the spec and is refused, because ignoring
+// it could move data.
 func (s State) withoutInvalidParameters(desired Desired) Desired {
 	parameters := desired.Spec.Parameters
 	desired.ignored = map[string]string{}
+	// Check returns the parameters with a problem. One that is merely unknown to the operator is applied if Ceph knows it.
 	for _, parameter := range poolparams.Check(parameters) {
 		if !parameter.Unknown {
 			desired.ignored[parameter.Key] = parameter.Problem + "; " + parameter.Hint
@@ -106,7 +113,7 @@ func (s State) withoutInvalidParameters(desired Desired) Desired {
 
 // inapplicable returns why a well-formed parameter does not suit the pool, or "".
 func (s State) inapplicable(desired Desired, key, value string) string {
-	lowest := max(1, int(desired.Spec.ErasureCoded.DataChunks))
+	lowestMinSize := max(1, int(desired.Spec.ErasureCoded.DataChunks))
 	onlyForErasure := slices.Contains([]string{"allow_ec_overwrites", "allow_ec_optimizations", "fast_read"}, key)
 
 	switch {
@@ -120,8 +127,8 @@ func (s State) inapplicable(desired Desired, key, value string) string {
 		return "it applies only to erasure coded pools"
 	case key == "pgp_num" && desired.number(key) > cmp.Or(desired.number("pg_num"), s.Pools[desired.Name].PGNum):
 		return "it needs a parameters.pg_num of at least " + value
-	case key == "min_size" && (desired.number(key) < lowest || desired.number(key) > desired.size()):
-		return fmt.Sprintf("it must be between %d and the pool's size, %d", lowest, desired.size())
+	case key == "min_size" && (desired.number(key) < lowestMinSize || desired.number(key) > desired.size()):
+		return fmt.Sprintf("it must be between %d and the pool's size, %d", lowestMinSize, desired.size())
 	}
 	return ""
 }
@@ -138,20 +145,20 @@ func validateQuota(desired Desired) error {
 // validateImmutable refuses changes that Ceph cannot make to an existing pool.
 func (s State) validateImmutable(desired Desired) error {
 	have, exists := s.Pools[desired.Name]
-	fixed := func(field string, value any) error {
+	immutable := func(field string, value any) error {
 		return desired.invalid(field, "pool %s was created with %v, which Ceph cannot change. Restore the value, or create another pool and copy the data",
 			desired.Name, value)
 	}
 
-	erasure := have.Type == pool.TypeErasure
-	staysReplicated := !erasure && desired.Spec.IsReplicated()
+	isErasure := have.Type == pool.TypeErasure
+	staysReplicated := !isErasure && desired.Spec.IsReplicated()
 	switch {
 	case !exists || staysReplicated:
 		return nil
-	case !erasure:
-		return fixed("erasureCoded", "replication")
+	case !isErasure:
+		return immutable("erasureCoded", "replication")
 	case desired.Spec.IsReplicated():
-		return fixed("replicated", "erasure coding")
+		return immutable("replicated", "erasure coding")
 	}
 
 	ec := desired.Spec.ErasureCoded
@@ -164,15 +171,15 @@ func (s State) validateImmutable(desired Desired) error {
 	profileAccurate := dataChunks+codingChunks == have.Size
 	switch {
 	case profileAccurate && dataChunks != int(ec.DataChunks):
-		return fixed("erasureCoded.dataChunks", dataChunks)
+		return immutable("erasureCoded.dataChunks", dataChunks)
 	case profileAccurate && codingChunks != int(ec.CodingChunks):
-		return fixed("erasureCoded.codingChunks", codingChunks)
+		return immutable("erasureCoded.codingChunks", codingChunks)
 	case have.Size != desired.size():
-		return fixed("erasureCoded", strconv.Itoa(have.Size)+" chunks in total")
+		return immutable("erasureCoded", strconv.Itoa(have.Size)+" chunks in total")
 	case profileAccurate && ec.Algorithm != "" && ec.Algorithm != profile["plugin"]:
-		return fixed("erasureCoded.algorithm", profile["plugin"])
+		return immutable("erasureCoded.algorithm", profile["plugin"])
 	case ec.StripeUnit != nil && ec.StripeUnit.Value()*int64(ec.DataChunks) != have.StripeWidth:
-		return fixed("erasureCoded.stripeUnit", resource.NewQuantity(have.StripeWidth/int64(ec.DataChunks), resource.BinarySI))
+		return immutable("erasureCoded.stripeUnit", resource.NewQuantity(have.StripeWidth/int64(ec.DataChunks), resource.BinarySI))
 	}
 	return nil
 }
