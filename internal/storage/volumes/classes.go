@@ -19,7 +19,8 @@ func ClassOf(pvc *corev1.PersistentVolumeClaim) *string {
 	return pvc.Spec.StorageClassName
 }
 
-// deprecatedSecretKeys holds the older names of the parameters, which Kubernetes' CSI sidecars still accept.
+// deprecatedSecretKeys holds, by CSI step, the older name of the class parameter that names the step's Secret. Kubernetes'
+// CSI sidecars still accept these names.
 var deprecatedSecretKeys = map[string]string{
 	"provisioner":        "csiProvisionerSecretName",
 	"controller-publish": "csiControllerPublishSecretName",
@@ -31,8 +32,8 @@ var deprecatedSecretKeys = map[string]string{
 // secretForAllSteps is the parameter for the steps that have none of their own.
 const secretForAllSteps = "csi.storage.k8s.io/secret-name"
 
-// NamesSecret reports whether a parameter of a class holds the name of a Secret. The Secret's namespace is then in the
-// parameter key+"space".
+// NamesSecret reports whether a parameter of a class holds the name of a Secret. Appending "space" to such a key gives the
+// parameter with the Secret's namespace, as in "secret-name" and "secret-namespace".
 func NamesSecret(key string) bool {
 	return strings.HasSuffix(key, "-secret-name") || key == secretForAllSteps || slices.Contains(slices.Collect(maps.Values(deprecatedSecretKeys)), key)
 }
@@ -87,8 +88,8 @@ func outranks(a, b *storagev1.StorageClass) bool {
 	return a.CreationTimestamp.After(b.CreationTimestamp.Time)
 }
 
-// Refusal returns why a daemon must not be stored on a PVC, or "". The text follows the name of the field that
-// has the PVC's template. pvc may be nil.
+// Refusal returns why a daemon must not be stored on a PVC, or "". The caller puts the spec field with the PVC's template in
+// front of the text. pvc may be nil.
 func (o OwnClasses) Refusal(pvc *corev1.PersistentVolumeClaim) string {
 	if pvc == nil {
 		return ""

@@ -9,40 +9,48 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// The class "own" stores its volumes in the cluster, and is a default class. A PVC is refused if it would get that class.
 func TestOnlyClassesOfTheOwnClusterAreRefused(t *testing.T) {
-	class := func(name, provisioner, cluster string, defaultSince int64) storagev1.StorageClass {
-		c := storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: provisioner, Parameters: map[string]string{"clusterID": cluster}}
-		if defaultSince > 0 {
-			c.Annotations = map[string]string{"storageclass.kubernetes.io/is-default-class": "true"}
-			c.CreationTimestamp = metav1.NewTime(time.Unix(defaultSince, 0))
-		}
+	const clusterID, cephDriver, otherDriver = "ns", "ns." + RBD, "ebs.csi.aws.com"
+	class := func(name, provisioner, id string) storagev1.StorageClass {
+		return storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: provisioner, Parameters: map[string]string{"clusterID": id}}
+	}
+	asDefault := func(c storagev1.StorageClass, created time.Time) storagev1.StorageClass {
+		c.Annotations = map[string]string{"storageclass.kubernetes.io/is-default-class": "true"}
+		c.CreationTimestamp = metav1.NewTime(created)
 		return c
 	}
-	own := class("own", "ns."+RBD, "ns", 2)
+	ownCreated := time.Unix(2, 0)
+	own := asDefault(class("own", cephDriver, clusterID), ownCreated)
 	legacy := map[string]string{corev1.BetaStorageClassAnnotation: "own"}
 
 	for name, c := range map[string]struct {
-		other       storagev1.StorageClass
-		class       *string
+		// other is a second StorageClass.
+		other storagev1.StorageClass
+		// className and annotations are those of the PVC.
+		className   *string
 		annotations map[string]string
-		refused     bool
+		wantRefused bool
 	}{
-		"by name":               {class: new("own"), refused: true},
-		"by the old annotation": {class: new("other"), annotations: legacy, refused: true},
-		"no class at all":       {class: new("")},
-		"another Ceph cluster":  {other: class("other", "ns."+RBD, "elsewhere", 0), class: new("other")},
-		"another driver":        {other: class("other", "ebs.csi.aws.com", "ns", 0), class: new("other")},
-		"the newer default":     {other: class("other", "ebs.csi.aws.com", "", 1), refused: true},
-		"the older default":     {other: class("other", "ebs.csi.aws.com", "", 3)},
+		"by name":                  {className: new("own"), wantRefused: true},
+		"by the old annotation":    {className: new("other"), annotations: legacy, wantRefused: true},
+		"no class at all":          {className: new("")},
+		"another Ceph cluster":     {other: class("other", cephDriver, "elsewhere"), className: new("other")},
+		"another driver":           {other: class("other", otherDriver, clusterID), className: new("other")},
+		"own is the newer default": {other: asDefault(class("other", otherDriver, ""), ownCreated.Add(-time.Second)), wantRefused: true},
+		"own is the older default": {other: asDefault(class("other", otherDriver, ""), ownCreated.Add(time.Second))},
 	} {
 		pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Annotations: c.annotations}}
-		pvc.Spec.StorageClassName = c.class
-		if why := FindOwnClasses([]storagev1.StorageClass{own, c.other}, "ns").Refusal(pvc); (why != "") != c.refused {
-			t.Errorf("%s: the refusal is %q, want one: %t", name, why, c.refused)
+		pvc.Spec.StorageClassName = c.className
+
+		why := FindOwnClasses([]storagev1.StorageClass{own, c.other}, clusterID).Refusal(pvc)
+		if refused := why != ""; refused != c.wantRefused {
+			t.Errorf("%s: the refusal is %q, want one: %t", name, why, c.wantRefused)
 		}
 	}
 }
 
+// Each entry says whether a class parameter names the Secret for the step node-stage. SecretFor and NamesSecret must agree.
 func TestEverySpellingOfASecret(t *testing.T) {
 	for key, want := range map[string]bool{
 		"csi.storage.k8s.io/node-stage-secret-name":      true,
@@ -51,7 +59,8 @@ func TestEverySpellingOfASecret(t *testing.T) {
 		"csi.storage.k8s.io/node-stage-secret-namespace": false,
 		"fsName": false,
 	} {
-		found := SecretFor(map[string]string{key: "key", key + "space": "ceph"}, "node-stage") == corev1.SecretReference{Namespace: "ceph", Name: "key"}
+		parameters := map[string]string{key: "key", key + "space": "ceph"}
+		found := SecretFor(parameters, "node-stage") == corev1.SecretReference{Namespace: "ceph", Name: "key"}
 		if found != want || NamesSecret(key) != want {
 			t.Errorf("%s: SecretFor finds it: %t, NamesSecret = %t, want %t", key, found, NamesSecret(key), want)
 		}

@@ -22,19 +22,23 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
+// This file finds out whether a mounted volume may still depend on a cephx key. A mount keeps the key with which it was made,
+// even after the Secret has a new one.
+
 // reconnectSeconds is how long after an election clients may still be looking for a mon.
 const reconnectSeconds = 30
 
 // Key is a cephx key that is to be revoked.
 type Key struct {
 	Entity string
-	// Secret delivered the key to the CSI drivers until Replaced, which is zero if it still does.
-	Secret   corev1.SecretReference
+	// Secret is the Secret that delivered the key to the CSI drivers.
+	Secret corev1.SecretReference
+	// Replaced is when the Secret got a newer key. It is zero if the Secret still has this one.
 	Replaced time.Time
-	// Provisioner holds the key if it is a provisioner's. Such a key mounts nothing, unless a volume names its Secret
-	// or a copy of it. Its mon sessions alone prove no use, because the drivers keep idle connections.
+	// Provisioner is the key itself if it belongs to a CSI provisioner, and otherwise zero. Such a key mounts nothing, unless
+	// a volume names its Secret or a copy of it. Its mon sessions alone prove no use, because the drivers keep idle connections.
 	Provisioner ceph.Secret
-	// Plugins, if set, is the namespace of the CSI pods that log in with the key.
+	// Plugins is the namespace of the CSI pods that log in with the key, or "". It only serves to name a pod in a message.
 	Plugins string
 }
 
@@ -50,27 +54,29 @@ func MountedWith(ctx context.Context, live client.Reader, secret corev1.SecretRe
 // attach, so both are read.
 func KeysInUse(ctx context.Context, live client.Reader, commander ceph.Commander, keys ...Key) map[string]string {
 	uses := map[string]string{}
-	clients, sessionErr := sessions(ctx, cephmon.New(commander))
+	addrsByEntity, sessionErr := sessions(ctx, cephmon.New(commander))
 
 	for _, key := range keys {
 		pvs, pvErr := MountedWith(ctx, live, key.Secret)
-		names, attachErr := attached(ctx, live, key, pvs)
+		attachedVolumes, attachErr := attached(ctx, live, key, pvs)
 
+		// A provisioner's key is unused, whatever sessions it has, if no volume names its Secret and no attached volume has a copy.
 		isProvisioner := !key.Provisioner.IsZero()
-		if isProvisioner && len(names) == 0 && attachErr == nil {
-			names, attachErr = AttachedWith(ctx, live, key.Provisioner)
+		if isProvisioner && len(attachedVolumes) == 0 && attachErr == nil {
+			attachedVolumes, attachErr = AttachedWith(ctx, live, key.Provisioner)
 			allRead := pvErr == nil && attachErr == nil
-			mountsNothing := len(pvs) == 0 && len(names) == 0
+			mountsNothing := len(pvs) == 0 && len(attachedVolumes) == 0
 			if allRead && mountsNothing {
 				continue
 			}
 		}
 
-		addrs := slices.Compact(slices.Sorted(slices.Values(clients[key.Entity])))
+		// A use that was found is reported even if another check failed.
+		addrs := slices.Compact(slices.Sorted(slices.Values(addrsByEntity[key.Entity])))
 		err := cmp.Or(sessionErr, pvErr, attachErr)
 		switch {
-		case len(names) > 0:
-			uses[key.Entity] = key.Entity + " may be used by the attached volumes " + kit.Few(names)
+		case len(attachedVolumes) > 0:
+			uses[key.Entity] = key.Entity + " may be used by the attached volumes " + kit.Few(attachedVolumes)
 		case len(addrs) > 0:
 			uses[key.Entity] = key.Entity + " is connected from " + kit.Few(addrs) + pluginAt(ctx, live, key.Plugins, addrs[0])
 		case err != nil:
@@ -80,8 +86,8 @@ func KeysInUse(ctx context.Context, live client.Reader, commander ceph.Commander
 	return uses
 }
 
-// pluginAt returns " (pod NAME on NODE)" for the CSI pods with an address, or "" if none is found.
-// A controller also logs in with a node's key, to reclaim space.
+// pluginAt returns " (pod NAME on NODE)" for the CSI pods with an address, or "" if none is found. Controller pods count too,
+// because they log in with a node's key to reclaim space.
 func pluginAt(ctx context.Context, live client.Reader, namespace, addr string) string {
 	if namespace == "" {
 		return ""
@@ -110,6 +116,7 @@ func pluginAt(ctx context.Context, live client.Reader, namespace, addr string) s
 // AttachedWith names the attached volumes whose Secret has a copy of key. It misses those whose Secret
 // the operator may not read.
 func AttachedWith(ctx context.Context, live client.Reader, key ceph.Secret) (names []string, err error) {
+	// Find serves only to visit the volumes, and to collect the Secrets that they are mounted with.
 	refs := sets.New[corev1.SecretReference]()
 	_, err = Find(ctx, live, func(pv *corev1.PersistentVolume) bool {
 		if _, ok := Of(pv); ok && pv.Spec.CSI.NodeStageSecretRef != nil {
@@ -128,10 +135,10 @@ func AttachedWith(ctx context.Context, live client.Reader, key ceph.Secret) (nam
 			return nil, err
 		}
 
-		has := func(field string) bool {
+		holdsKey := func(field string) bool {
 			return key.Equal(ceph.NewSecret(strings.TrimSpace(string(secret.Data[field]))))
 		}
-		if has("userKey") || has("adminKey") {
+		if holdsKey("userKey") || holdsKey("adminKey") {
 			pvs, err := MountedWith(ctx, live, ref)
 			more, attachErr := attached(ctx, live, Key{Secret: ref}, pvs)
 			err = cmp.Or(err, attachErr)
@@ -172,7 +179,8 @@ func sessions(ctx context.Context, mons cephmon.Client) (map[string][]string, er
 	return clients, nil
 }
 
-// attached names those of pvs, the result of MountedWith, that were attached before the key was replaced.
+// attached returns "VOLUME on NODE" for each volume in pvs that was attached before the key was replaced, and so may be mounted
+// with it. pvs must be sorted, as the result of MountedWith is.
 func attached(ctx context.Context, live client.Reader, key Key, pvs []string) (names []string, err error) {
 	if len(pvs) == 0 {
 		return nil, nil

@@ -13,6 +13,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file reads and edits the state of volumes that are kept for undelete. When the PVC of such a volume is deleted, the
+// operator changes the volume's reclaim policy to Retain, which makes it Temporary. At its Expiry, EndRetention sets the
+// policy back to Delete.
+
 // RootPath is the attribute with the directory that a static CephFS volume mounts.
 const RootPath = "rootPath"
 
@@ -34,15 +38,15 @@ func ParseRetention(text string) (time.Duration, error) {
 // Temporary reports whether a volume has the policy Retain only because the operator set it when the PVC in its claimRef
 // was deleted. Any other Retain is the owner's choice.
 func Temporary(pv *corev1.PersistentVolume) bool {
-	_, ours := Of(pv)
+	_, isCeph := Of(pv)
 	uid := pv.Labels[names.DeletedPVCLabel]
 	samePVC := uid != "" && pv.Spec.ClaimRef != nil && uid == string(pv.Spec.ClaimRef.UID)
 	retained := pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain
-	return ours && samePVC && retained && metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel)
+	return isCeph && samePVC && retained && metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel)
 }
 
-// SharedWith returns the name of another volume in all that mounts the image or subvolume of pv, or "". Whoever creates
-// such a static volume relies on the policy Retain of the original.
+// SharedWith returns the name of another volume in all that mounts the same image or subvolume as pv, or "". That is a static
+// volume, whose creator relies on pv's policy Retain to keep the data. pv must be a CSI volume.
 func SharedWith(pv *corev1.PersistentVolume, all []corev1.PersistentVolume) string {
 	const uuidLength = 36 // a UUID ends both the handle and the name in Ceph
 	handle := pv.Spec.CSI.VolumeHandle
@@ -63,7 +67,7 @@ func SharedWith(pv *corev1.PersistentVolume, all []corev1.PersistentVolume) stri
 	return ""
 }
 
-// Deleted reports whether the volume's PVC is gone. Without a UID in claimRef, the volume waits for a new PVC.
+// Deleted reports whether the volume's PVC is gone. A volume whose claimRef has no UID is not Deleted, but Reserved.
 func Deleted(pv *corev1.PersistentVolume) bool {
 	return pv.Status.Phase == corev1.VolumeReleased && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID != ""
 }
@@ -81,8 +85,8 @@ func Claim(pv *corev1.PersistentVolume) string {
 	return ""
 }
 
-// Expiry returns when a volume is to be removed, or false if it is not. A time that was set for an earlier
-// PVC, or that a user has made invalid, does not count.
+// Expiry returns when a volume that is kept for undelete is to be removed. It returns false if no removal is due: the
+// annotation is missing or invalid, it was set for an earlier PVC, or the volume is being undeleted.
 func Expiry(pv *corev1.PersistentVolume) (time.Time, bool) {
 	at, err := time.Parse(time.RFC3339, pv.Annotations[names.ExpiresAtAnnotation])
 	if err != nil {
@@ -100,7 +104,7 @@ func ClearDeletion(pv *corev1.PersistentVolume) {
 	delete(pv.Annotations, names.UndeletingAnnotation)
 }
 
-// Disown makes a Temporary volume one that is retained for good.
+// Disown removes the operator's labels and annotations from a Temporary volume. The volume keeps the policy Retain for good.
 func Disown(pv *corev1.PersistentVolume) {
 	ClearDeletion(pv)
 	delete(pv.Labels, names.RetentionLabel)

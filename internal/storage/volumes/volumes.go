@@ -57,13 +57,13 @@ func UsesSecret(pv *corev1.PersistentVolume, secret corev1.SecretReference) bool
 	return slices.ContainsFunc(all, func(ref *corev1.SecretReference) bool { return ref != nil && *ref == secret })
 }
 
-// RefersTo reports whether the parameters of a CSI StorageClass name the cluster in a namespace. The clusterID of a
-// RADOS namespace or subvolume group is a hash, so the provisioner's Secret counts too.
+// RefersTo reports whether the parameters of a CSI StorageClass name the cluster in a namespace. The clusterID is usually that
+// namespace. For a RADOS namespace or subvolume group it is a hash, so the namespace of the provisioner's Secret counts too.
 func RefersTo(parameters map[string]string, namespace string) bool {
 	return parameters["clusterID"] == namespace || parameters["csi.storage.k8s.io/provisioner-secret-namespace"] == namespace
 }
 
-// DriverOf returns the Ceph CSI driver that is installed under a name, or "".
+// DriverOf returns which Ceph CSI driver a driver name stands for, such as RBD for "rook-ceph.rbd.csi.ceph.com", or "".
 func DriverOf(name string) string {
 	for _, driver := range []string{RBD, CephFS, NFS, NVMeoF} {
 		if strings.HasSuffix("."+name, "."+driver) {
