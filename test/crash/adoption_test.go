@@ -15,27 +15,29 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/rook"
 )
 
-// rookCluster creates a running cluster as Rook leaves it.
-func rookCluster(ctx context.Context, b *fixture) error {
-	(&rook.Builder{T: b.t, Client: b.c, Sim: b.sim, Ceph: b.ceph, Cluster: b.cluster(3), Manager: "rook"}).Core("sdb")
+// rookCluster creates a running cluster as Rook leaves it, and saves its pods for onlyMgrsRestarted.
+func rookCluster(ctx context.Context, f *fixture) error {
+	(&rook.Builder{T: f.t, Client: f.client, Sim: f.sim, Ceph: f.ceph, Cluster: f.cluster(3), Manager: "rook"}).Core("sdb")
 	var err error
-	b.savedPods, err = b.daemonPods(ctx)
-	b.ceph.Reset()
+	f.savedPods, err = f.daemonPods(ctx)
+	f.ceph.Reset()
 	return err
 }
 
-// adopted checks that only the mgrs restarted and that the OSDs' disks are recorded.
-func adopted(ctx context.Context, b *fixture) error {
-	now, err := b.daemonPods(ctx)
+// onlyMgrsRestarted checks an adopted cluster of three mons, two mgrs and three OSDs: only the mgrs have new pods,
+// and the OSDs' disks are recorded.
+func onlyMgrsRestarted(ctx context.Context, f *fixture) error {
+	now, err := f.daemonPods(ctx)
 	if err != nil {
 		return err
 	}
-	if len(now) != 8 || !onlyMgrsReplaced(b.savedPods, now) {
-		return fmt.Errorf("pods were restarted by the takeover: %v, then %v", b.savedPods, now)
+
+	if len(now) != 8 || !onlyMgrsReplaced(f.savedPods, now) {
+		return fmt.Errorf("pods were restarted by the takeover: %v, then %v", f.savedPods, now)
 	}
 	for id := range 3 {
 		var d appsv1.Deployment
-		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph-osd-" + strconv.Itoa(id)}, &d); err != nil {
+		if err := f.client.Get(ctx, client.ObjectKey{Namespace: f.ns, Name: "rook-ceph-osd-" + strconv.Itoa(id)}, &d); err != nil {
 			return err
 		}
 		if !strings.Contains(d.Annotations["castellan.ceph.io/osd-record"], "by-path") {
@@ -45,7 +47,7 @@ func adopted(ctx context.Context, b *fixture) error {
 	return nil
 }
 
-// onlyMgrsReplaced compares two results of daemonPods.
+// onlyMgrsReplaced reports whether every mgr, and no other daemon, has a new pod. It compares two results of daemonPods.
 func onlyMgrsReplaced(before, now map[string]string) bool {
 	for name, pod := range now {
 		replaced := pod != before[name]
@@ -56,12 +58,13 @@ func onlyMgrsReplaced(before, now map[string]string) bool {
 	return len(before) == len(now)
 }
 
-// migrated checks that every daemon runs the new image with Castellan's pod template.
-func migrated(ctx context.Context, b *fixture) error {
+// runsCastellansTemplates checks that every daemon runs the new image with Castellan's pod template.
+func runsCastellansTemplates(ctx context.Context, f *fixture) error {
 	var list appsv1.DeploymentList
-	if err := b.c.List(ctx, &list, client.InNamespace(b.ns)); err != nil {
+	if err := f.client.List(ctx, &list, client.InNamespace(f.ns)); err != nil {
 		return err
 	}
+
 	for _, d := range list.Items {
 		s := d.Spec.Template.Spec
 		if s.Containers[0].Image != newImage || d.Annotations[names.AdoptedAnnotation] != "" {
@@ -80,9 +83,13 @@ func migrated(ctx context.Context, b *fixture) error {
 // only the mgrs, and rescans the nodes for OSDs. A later upgrade switches the pods to Castellan's
 // templates.
 func TestAdoption(t *testing.T) {
-	bs := fixtures{}
 	o := options{nodes: 3, disks: 1, ownedOnly: true}
-	run(t, bs, o, bs.act("take over", rookCluster), expectReady(bs, 3, 3, adopted), bs.act("new Ceph", func(ctx context.Context, b *fixture) error {
-		return b.edit(ctx, func(cl *cephv1.CephCluster) { cl.Spec.CephVersion.Image = newImage })
-	}), expectReady(bs, 3, 3, migrated))
+	run(t, o,
+		act("take over", rookCluster),
+		expectReady(counts{osds: 3, mons: 3}, onlyMgrsRestarted),
+		act("new Ceph", func(ctx context.Context, f *fixture) error {
+			return f.editCluster(ctx, func(cl *cephv1.CephCluster) { cl.Spec.CephVersion.Image = newImage })
+		}),
+		expectReady(counts{osds: 3, mons: 3}, runsCastellansTemplates),
+	)
 }

@@ -26,6 +26,7 @@ import (
 
 const outsideHost = "s3.example.com"
 
+// backupKey returns the key pair with which all backups are encrypted.
 var backupKey = sync.OnceValues(age.GenerateX25519Identity)
 
 // outsideS3 holds the objects of an S3 service outside the cluster by their URL, and passes other requests on.
@@ -42,38 +43,44 @@ func (o *outsideS3) RoundTrip(req *http.Request) (_ *http.Response, err error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, err
 }
 
+// backupSettings returns the Secret that configures backups, without its data.
 func (s *simulation) backupSettings() *corev1.Secret {
 	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "backup"}}
 }
 
+// scheduleBackups turns on backups to outsideS3.
 func (s *simulation) scheduleBackups(int) error {
 	key, err := backupKey()
 	if err != nil {
 		return err
 	}
+
 	settings := s.backupSettings()
 	settings.Data = map[string][]byte{
 		"endpoint": []byte("https://" + outsideHost), "bucket": []byte("vault"), "recipients": []byte(key.Recipient().String()),
 		"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("s3-secret"),
 		"interval": []byte("10000h"), // so that only changes cause backups
 	}
-	if s.logf("schedule backups"); s.outside.files == nil {
+
+	s.logf("schedule backups")
+	if s.outside.files == nil {
 		s.outside.files = map[string][]byte{}
 	}
-	return errors.Join(client.IgnoreAlreadyExists(s.c.Create(s.ctx, settings)), s.edit(s.ctx, func(cl *cephv1.CephCluster) {
+	return errors.Join(client.IgnoreAlreadyExists(s.client.Create(s.ctx, settings)), s.editCluster(s.ctx, func(cl *cephv1.CephCluster) {
 		cl.Spec.Backup = &cephv1.BackupSpec{SecretName: settings.Name}
 	}))
 }
 
-// followed matches the changes that must cause a backup.
-var followed = regexp.MustCompile(`^(cephx keys|encryption keys|mons|OSDs|resources) `)
+// mustCauseBackup matches the changes that must cause a backup.
+var mustCauseBackup = regexp.MustCompile(`^(cephx keys|encryption keys|mons|OSDs|resources) `)
 
 // backupIsCurrent checks the latest backup of a healthy cluster, and then turns backups off.
 func (s *simulation) backupIsCurrent() error {
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil || s.outside.files == nil {
 		return err
 	}
+
 	if cl.Spec.Backup != nil {
 		// A key rotation may still be under way, and backups are 30 s apart. So wait for a minute without effects.
 		for attempt, effects := 0, -1; attempt < 10 && effects != len(s.operator.Effects()); attempt++ {
@@ -87,13 +94,14 @@ func (s *simulation) backupIsCurrent() error {
 		}
 	}
 	return errors.Join(
-		s.edit(s.ctx, func(cl *cephv1.CephCluster) { cl.Spec.Backup = nil }),
-		client.IgnoreNotFound(s.c.Delete(s.ctx, s.backupSettings())),
-		client.IgnoreNotFound(s.c.Delete(s.ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: backup.RecordName}})))
+		s.editCluster(s.ctx, func(cl *cephv1.CephCluster) { cl.Spec.Backup = nil }),
+		client.IgnoreNotFound(s.client.Delete(s.ctx, s.backupSettings())),
+		client.IgnoreNotFound(s.client.Delete(s.ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: backup.RecordName}})))
 }
 
+// latestBackup decrypts the backup whose URL the condition BackupCurrent gives.
 func (s *simulation) latestBackup() (*backup.Archive, error) {
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -107,20 +115,23 @@ func (s *simulation) latestBackup() (*backup.Archive, error) {
 	return saved, nil
 }
 
+// compareBackup returns an error if the latest backup lacks a change that must cause a backup.
 func (s *simulation) compareBackup() error {
 	saved, err := s.latestBackup()
 	if err != nil {
 		return err
 	}
-	cl, err := s.get(s.ctx)
+
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		return err
 	}
-	now, err := backup.Collect(s.ctx, backup.Source{Live: s.c, Ceph: s.ceph, Cluster: cl, OperatorNamespace: s.op.Namespace}, s.operator.Now())
+	now, err := backup.Collect(s.ctx, backup.Source{Live: s.client, Ceph: s.ceph, Cluster: cl, OperatorNamespace: s.operatorPod.Namespace}, s.operator.Now())
 	if err != nil {
 		return err
 	}
-	if lacks := slices.DeleteFunc(saved.Outdated(now), func(p string) bool { return !followed.MatchString(p) }); len(lacks) > 0 {
+
+	if lacks := slices.DeleteFunc(saved.Outdated(now), func(p string) bool { return !mustCauseBackup.MatchString(p) }); len(lacks) > 0 {
 		return fmt.Errorf("the latest backup is outdated: %s", strings.Join(lacks, "; "))
 	}
 	return nil
@@ -133,15 +144,51 @@ func TestBackupsFollowChanges(t *testing.T) {
 		layout string
 		events []event
 	}{
-		"cephx keys":   {"encrypted", []event{{"Ceph errors", 9, 0}, {"crash", 1, 0}, {"rotate cephx keys", 0, 8}}},
-		"LUKS keys":    {"encrypted PVCs", []event{{"rotate LUKS keys", 0, 1}, {"wait", 5, 0}}},
-		"deletion":     {"raw", []event{{"delete", 43, 4}, {"API errors", 9, 2}, {"mon count", 1, 4}, {"rotate cephx keys", 0, 8}}},
-		"etcd restore": {"raw", []event{{"edit", 0, 4}, {"restore etcd", 0, 4}, {"second operator", 0, 0}, {"remove", 0, 8}}},
-		"replacement":  {"encrypted", []event{{"replace", 0, 8}}},
-		"mon failover": {"raw", []event{{"dead mon", 0, 1}, {"wait", 1, 0}}},
+		"cephx keys": {
+			layout: "encrypted",
+			events: []event{
+				{Kind: "Ceph errors", Pick: 9},
+				{Kind: "crash", Pick: 1},
+				{Kind: "rotate cephx keys", Rounds: 8},
+			},
+		},
+		"LUKS keys": {
+			layout: "encrypted PVCs",
+			events: []event{{Kind: "rotate LUKS keys", Rounds: 1}, {Kind: "wait", Pick: 5}},
+		},
+		"deletion": {
+			layout: "raw",
+			events: []event{
+				{Kind: "delete", Pick: 43, Rounds: 4},
+				{Kind: "API errors", Pick: 9, Rounds: 2},
+				{Kind: "mon count", Pick: 1, Rounds: 4},
+				{Kind: "rotate cephx keys", Rounds: 8},
+			},
+		},
+		"etcd restore": {
+			layout: "raw",
+			events: []event{
+				{Kind: "edit", Rounds: 4},
+				{Kind: "restore etcd", Rounds: 4},
+				{Kind: "second operator"},
+				{Kind: "remove", Rounds: 8},
+			},
+		},
+		"replacement": {
+			layout: "encrypted",
+			events: []event{{Kind: "replace", Rounds: 8}},
+		},
+		"mon failover": {
+			layout: "raw",
+			events: []event{{Kind: "dead mon", Rounds: 1}, {Kind: "wait", Pick: 1}},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := history{shape{4, c.layout, "size 3"}, 0, 1, append([]event{{"schedule backups", 0, 8}}, c.events...)}
+			h := history{
+				shape:  shape{Nodes: 4, OSDs: c.layout, Pool: "size 3"},
+				Order:  1,
+				Events: append([]event{{Kind: "schedule backups", Rounds: 8}}, c.events...),
+			}
 			if log, err := h.play(t); err != nil {
 				t.Errorf("%v\n%s", err, log)
 			}

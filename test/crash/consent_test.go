@@ -10,20 +10,25 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Wherever the operator crashes, the disks that Rook has left blank become OSDs only after the consent.
+// Rook has left a disk blank although the spec selects it. Wherever the operator crashes, that disk becomes an OSD only
+// after the user has set the annotation that the status asks for.
 func TestConsentToUnusedDisks(t *testing.T) {
-	bs := fixtures{}
-	agree := func(ctx context.Context, b *fixture) error {
-		return b.edit(ctx, func(cl *cephv1.CephCluster) {
+	agree := func(ctx context.Context, f *fixture) error {
+		return f.editCluster(ctx, func(cl *cephv1.CephCluster) {
 			if m := regexp.MustCompile(`use-disks=([\w-]+)`).FindStringSubmatch(fmt.Sprint(cl.Status.Conditions)); m != nil {
 				cl.Annotations = map[string]string{names.UseDisksAnnotation: m[1]}
 			}
 		})
 	}
-	takeOver := func(ctx context.Context, b *fixture) error {
-		b.sim.AddDisk(b.node(1), "sdc")
-		return rookCluster(ctx, b)
+
+	takeOver := func(ctx context.Context, f *fixture) error {
+		f.sim.AddDisk(f.node(1), "sdc")
+		return rookCluster(ctx, f)
 	}
-	run(t, bs, options{nodes: 3, disks: 1, ownedOnly: true},
-		bs.act("take over", takeOver), expectReady(bs, 3, 3, adopted), bs.act("agree", agree), expectReady(bs, 4, 3))
+	run(t, options{nodes: 3, disks: 1, ownedOnly: true},
+		act("take over", takeOver),
+		expectReady(counts{osds: 3, mons: 3}, onlyMgrsRestarted),
+		act("agree", agree),
+		expectReady(counts{osds: 4, mons: 3}),
+	)
 }

@@ -16,18 +16,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
 )
 
-// converged is a cluster whose storage nodes also mount volumes, as most do. The timeout is that of the production example.
-func converged(t *testing.T, of shape, fencing bool) story {
+// storyWithMounts creates a cluster whose storage nodes also mount volumes, as most do. With fencing, it has the
+// timeout of the production example.
+func storyWithMounts(t *testing.T, of shape, fencing bool) story {
 	s := storyOf(t, of)
 	s.sim.ReportContainers()
-	s.apps = &apptest.World{Client: s.c, Ceph: s.ceph, ClusterID: s.ns, Now: s.operator.Now}
+	s.apps = &apptest.World{Client: s.client, Ceph: s.ceph, ClusterID: s.ns, Now: s.operator.Now}
 	for i, name := range s.nodes() {
 		ip := fmt.Sprint("192.0.2.", i+1)
 		s.apps.Machines = append(s.apps.Machines, apptest.Machine{Name: name, NodeIP: ip, ClientIPs: []string{ip}})
 		s.apps.Volumes = append(s.apps.Volumes, apptest.Volume{Name: fmt.Sprint("db-", i+1), Pool: "p", First: name, ExclusiveLock: true})
 	}
 	if fencing {
-		s.must(s.change("fence lost nodes", func(c *cephv1.ClusterSpec) { c.NodeFencing.Timeout = &metav1.Duration{Duration: 2 * time.Minute} }))
+		s.must(s.changeSpec("fence lost nodes", func(c *cephv1.ClusterSpec) { c.NodeFencing.Timeout = &metav1.Duration{Duration: 2 * time.Minute} }))
 	}
 	s.must(s.idle(), s.wait(settle), s.idle(), s.healthy(), s.volumesAreServed())
 	return s
@@ -36,14 +37,16 @@ func converged(t *testing.T, of shape, fencing bool) story {
 func (s story) loseNode(name string)      { s.must(s.cutOff(name)) }
 func (s story) reconnectNode(name string) { s.must(s.reconnect(name)) }
 
+// runFor lets minutes pass, one at a time.
 func (s story) runFor(minutes int) {
 	for range minutes {
 		s.must(s.wait(time.Minute))
 	}
 }
 
+// describeLoss describes the running daemons, the PGs and status.lostNodes.
 func (s story) describeLoss() string {
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	s.must(err)
 	text := fmt.Sprintf("mons %v and OSDs %v run; PGs %v", s.ceph.RunningMons(), s.ceph.RunningOSDs(), s.pgStates())
 	for _, n := range cl.Status.LostNodes {
@@ -57,15 +60,16 @@ func (s story) describeLoss() string {
 func TestCephReturnsAfterANetworkOutage(t *testing.T) {
 	for name, c := range map[string]struct {
 		shape
+		// outages happen one after another. Each lists the nodes that it cuts off.
 		outages [][]int
 	}{
-		"one node of three":      {shape{3, "raw", "size 3"}, [][]int{{1}}},
-		"a zone":                 {shape{6, "raw, zones", "size 3"}, [][]int{{1, 4}}},
-		"five nodes, one by one": {shape{5, "raw", "size 3"}, [][]int{{5}, {4}, {3}, {2}, {1}}},
+		"one node of three":      {shape: shape{Nodes: 3, OSDs: "raw", Pool: "size 3"}, outages: [][]int{{1}}},
+		"a zone":                 {shape: shape{Nodes: 6, OSDs: "raw, zones", Pool: "size 3"}, outages: [][]int{{1, 4}}},
+		"five nodes, one by one": {shape: shape{Nodes: 5, OSDs: "raw", Pool: "size 3"}, outages: [][]int{{5}, {4}, {3}, {2}, {1}}},
 	} {
 		for variant, fencing := range map[string]bool{"control": false, "fencing": true} {
 			t.Run(name+"/"+variant, func(t *testing.T) {
-				s := converged(t, c.shape, fencing)
+				s := storyWithMounts(t, c.shape, fencing)
 				for _, nodes := range c.outages {
 					for _, i := range nodes {
 						s.loseNode(s.node(i))
@@ -78,7 +82,7 @@ func TestCephReturnsAfterANetworkOutage(t *testing.T) {
 				}
 				s.must(s.wait(time.Hour), s.wait(23*time.Hour))
 				if len(s.ceph.RunningOSDs()) < 2*c.Nodes || len(s.ceph.RunningMons()) < 3 {
-					t.Errorf("every node has been Ready for a day: %s", s.describeLoss())
+					t.Errorf("want all OSDs and mons to run, since every node has been Ready for a day: %s", s.describeLoss())
 				}
 			})
 		}
@@ -89,7 +93,7 @@ func TestCephReturnsAfterANetworkOutage(t *testing.T) {
 func TestRebootedNodeRestoresTheQuorum(t *testing.T) {
 	for variant, fencing := range map[string]bool{"control": false, "fencing": true} {
 		t.Run(variant, func(t *testing.T) {
-			s := converged(t, shape{3, "raw", "size 3"}, fencing)
+			s := storyWithMounts(t, shape{Nodes: 3, OSDs: "raw", Pool: "size 3"}, fencing)
 			s.loseNode(s.node(1))
 			s.runFor(10)
 			s.loseNode(s.node(2))
@@ -104,18 +108,23 @@ func TestRebootedNodeRestoresTheQuorum(t *testing.T) {
 	}
 }
 
-// An adopted daemon keeps the former operator's pod template, which does not tolerate the taint.
+// An adopted daemon keeps the former operator's pod template, which does not tolerate the taint of a fenced node.
+// It must still run again once its node is reconnected, while the fence lasts.
 func TestAdoptedDaemonsReturnToAFencedNode(t *testing.T) {
-	s := converged(t, shape{3, "raw", "size 3"}, true)
+	const fencing = true
+	s := storyWithMounts(t, shape{Nodes: 3, OSDs: "raw", Pool: "size 3"}, fencing)
+
+	// Make the daemons of the first node look adopted: they have no tolerations, and the operator leaves their templates alone.
 	var daemons appsv1.DeploymentList
-	s.must(s.c.List(s.ctx, &daemons))
+	s.must(s.client.List(s.ctx, &daemons))
 	for _, d := range daemons.Items {
 		if slices.Contains(s.daemonsOn(s.node(1)), d.Spec.Template.Labels["ceph_daemon_type"]+"."+d.Spec.Template.Labels["ceph_daemon_id"]) {
 			d.Spec.Template.Spec.Tolerations = nil
 			d.Labels[names.DoNotReconcileLabel] = "true"
-			s.must(s.c.Update(s.ctx, &d))
+			s.must(s.client.Update(s.ctx, &d))
 		}
 	}
+
 	s.fault("restart the daemons of a node")
 	s.runFor(2)
 

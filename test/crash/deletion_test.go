@@ -15,59 +15,62 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
-// deleted checks what remains after the cluster is deleted.
-func deleted(bs fixtures, osds int) kittest.Act {
-	return asCheck(bs.act("verify", func(ctx context.Context, b *fixture) error {
-		if _, err := b.get(ctx); !apierrors.IsNotFound(err) {
+// expectDeleted checks that the CephCluster is gone, and how many disks still hold an OSD. Hosts must have been
+// cleaned if, and only if, none does.
+func expectDeleted(keptOSDs int) kittest.Act {
+	return asCheck(act("verify", func(ctx context.Context, f *fixture) error {
+		if _, err := f.getCluster(ctx); !apierrors.IsNotFound(err) {
 			return fmt.Errorf("the CephCluster is still there: %w", err)
 		}
 		held := 0
-		for _, osd := range b.sim.OSDsByDisk() {
+		for _, osd := range f.sim.OSDsByDisk() {
 			if osd != "" {
 				held++
 			}
 		}
-		if held != osds || (osds == 0) != (len(b.sim.Cleaned()) > 0) {
-			return fmt.Errorf("%d disks hold an OSD, %d hosts were cleaned", held, len(b.sim.Cleaned()))
+		if held != keptOSDs || (keptOSDs == 0) != (len(f.sim.Cleaned()) > 0) {
+			return fmt.Errorf("%d disks hold an OSD, want %d; %d hosts were cleaned", held, keptOSDs, len(f.sim.Cleaned()))
 		}
 		return nil
 	}))
 }
 
-func remove(bs fixtures) kittest.Act {
-	return bs.act("delete", func(ctx context.Context, b *fixture) error {
-		cl, err := b.get(ctx)
+// deleteCluster deletes the CephCluster.
+func deleteCluster() kittest.Act {
+	return act("delete", func(ctx context.Context, f *fixture) error {
+		cl, err := f.getCluster(ctx)
 		if err != nil {
 			return err
 		}
-		return b.c.Delete(ctx, cl)
+		return f.client.Delete(ctx, cl)
 	})
 }
 
-func confirm(bs fixtures) kittest.Act {
-	return bs.act("confirm", func(ctx context.Context, b *fixture) error {
-		return b.edit(ctx, func(cl *cephv1.CephCluster) {
+// confirmCleanup allows a deletion to destroy the data.
+func confirmCleanup() kittest.Act {
+	return act("confirm", func(ctx context.Context, f *fixture) error {
+		return f.editCluster(ctx, func(cl *cephv1.CephCluster) {
 			cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
 		})
 	})
 }
 
 // recreate creates the CephCluster again and checks that it adopts the same Ceph cluster.
-func recreate(bs fixtures) []kittest.Act {
-	fsid := func(ctx context.Context, b *fixture) (string, error) {
+func recreate() []kittest.Act {
+	fsid := func(ctx context.Context, f *fixture) (string, error) {
 		var s corev1.Secret
-		err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph-mon"}, &s)
+		err := f.client.Get(ctx, client.ObjectKey{Namespace: f.ns, Name: "rook-ceph-mon"}, &s)
 		return string(s.Data["fsid"]), err
 	}
 	return []kittest.Act{
-		threeNodeCluster(bs),
-		expectReady(bs, 3, 3, monsAre("a,b,c"), func(ctx context.Context, b *fixture) error {
-			want, err := fsid(ctx, b)
-			cl, errCluster := b.get(ctx)
+		threeNodeCluster(),
+		expectReady(counts{osds: 3, mons: 3}, monsAre("a,b,c"), func(ctx context.Context, f *fixture) error {
+			want, err := fsid(ctx, f)
+			cl, errCluster := f.getCluster(ctx)
 			if err := errors.Join(err, errCluster); err != nil {
 				return err
 			}
-			if got := cl.Status.CephStatus; got == nil || got.FSID != want || b.ceph.FSID() != want {
+			if got := cl.Status.CephStatus; got == nil || got.FSID != want || f.ceph.FSID() != want {
 				return fmt.Errorf("the cluster is not %s: %+v", want, got)
 			}
 			return nil
@@ -75,23 +78,33 @@ func recreate(bs fixtures) []kittest.Act {
 	}
 }
 
+// A deletion without a confirmation keeps the disks, so that a new CephCluster gets the same Ceph cluster back.
 func TestDeletion(t *testing.T) {
-	bs := fixtures{}
-	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes"}, append([]kittest.Act{setup(threeNodeCluster(bs)), remove(bs), deleted(bs, 3)}, recreate(bs)...)...)
+	run(t, options{nodes: 3, disks: 1, setupKey: "three nodes"}, append([]kittest.Act{setup(threeNodeCluster()), deleteCluster(), expectDeleted(3)}, recreate()...)...)
 }
 
 // Data retained by an unconfirmed deletion is cleaned up by a CephCluster created only for that
 // purpose.
 func TestDeletionOfRetainedCluster(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, deleted"}, setup(threeNodeCluster(bs)), setup(remove(bs)), asCheck(setup(deleted(bs, 3))),
-		threeNodeCluster(bs, func(cl *cephv1.CephCluster) {
+	run(t, options{nodes: 3, disks: 1, setupKey: "three nodes, deleted"},
+		setup(threeNodeCluster()),
+		setup(deleteCluster()),
+		asCheck(setup(expectDeleted(3))),
+		threeNodeCluster(func(cl *cephv1.CephCluster) {
 			cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
-		}), remove(bs), deleted(bs, 0))
+		}),
+		deleteCluster(),
+		expectDeleted(0),
+	)
 }
 
+// A deletion with a confirmation wipes the disks and cleans the hosts.
 func TestDeletionWithItsData(t *testing.T) {
-	bs := fixtures{}
-	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes"}, setup(threeNodeCluster(bs)), confirm(bs), remove(bs), deleted(bs, 0))
+	run(t, options{nodes: 3, disks: 1, setupKey: "three nodes"},
+		setup(threeNodeCluster()),
+		confirmCleanup(),
+		deleteCluster(),
+		expectDeleted(0),
+	)
 }

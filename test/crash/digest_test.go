@@ -28,7 +28,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
-func kinds() []client.ObjectList {
+// comparedKinds returns an empty list of each kind whose objects are in the digest.
+func comparedKinds() []client.ObjectList {
 	return []client.ObjectList{
 		&appsv1.DeploymentList{}, &appsv1.DaemonSetList{}, &batchv1.JobList{}, &batchv1.CronJobList{}, &corev1.ConfigMapList{}, &corev1.SecretList{},
 		&corev1.ServiceList{}, &corev1.PersistentVolumeClaimList{}, &policyv1.PodDisruptionBudgetList{}, &discoveryv1.EndpointSliceList{}, &cephv1.CephClusterList{},
@@ -37,28 +38,30 @@ func kinds() []client.ObjectList {
 
 // digest returns the final state that must match across runs: objects, Ceph maps and disks. Keys,
 // UUIDs and addresses are replaced with their owner's name.
-func (b *fixture) digest(ctx context.Context) (string, error) {
-	if err := b.inv.secrets(ctx); err != nil {
+func (f *fixture) digest(ctx context.Context) (string, error) {
+	if err := f.inv.checkKeysInSecrets(ctx); err != nil {
 		return "", err
 	}
-	b.inv.checkDisks()
-	if err := b.inv.flush(); err != nil {
+	f.inv.checkDisks()
+	if err := f.inv.flush(); err != nil {
 		return "", err
 	}
+
 	names := map[string]string{}
-	for disk, osd := range b.sim.OSDsByDisk() {
+	for disk, osd := range f.sim.OSDsByDisk() {
 		if _, uuid, ok := strings.Cut(osd, " "); ok {
 			names[uuid] = "UUID-" + disk
 		}
 	}
+
 	var objs []*unstructured.Unstructured
-	for _, list := range kinds() {
-		if err := b.c.List(ctx, list, client.InNamespace(b.ns)); err != nil {
+	for _, list := range comparedKinds() {
+		if err := f.client.List(ctx, list, client.InNamespace(f.ns)); err != nil {
 			return "", err
 		}
 		err := meta.EachListItem(list, func(o runtime.Object) error {
-			b.name(o, names)
-			u, err := b.normalize(o)
+			f.addPlaceholders(o, names)
+			u, err := f.normalize(o)
 			if u != nil {
 				objs = append(objs, u)
 			}
@@ -68,24 +71,28 @@ func (b *fixture) digest(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
-	text, err := kittest.DigestOf(b.ns, objs...)
+
+	text, err := kittest.DigestOf(f.ns, objs...)
 	if err != nil {
 		return "", err
 	}
-	ceph, err := b.cephDigest(ctx)
+	ceph, err := f.cephDigest(ctx)
 	if err != nil {
 		return "", err
 	}
-	text += ceph + b.disks()
-	text = strings.ReplaceAll(text, b.ns, "NAMESPACE")
+
+	text += ceph + f.diskDigest()
+	text = strings.ReplaceAll(text, f.ns, "NAMESPACE")
 	for _, from := range longestFirst(names) {
-		text = strings.ReplaceAll(text, from, strings.ReplaceAll(names[from], b.ns, "NAMESPACE"))
+		text = strings.ReplaceAll(text, from, strings.ReplaceAll(names[from], f.ns, "NAMESPACE"))
 	}
+
 	// Mask hashes that vary between runs: the template hash covers keys, and the request hash
 	// covers the namespace.
 	return regexp.MustCompile(`(template-hash|/request)(: |":")[0-9a-f]+`).ReplaceAllString(text, "$1$2HASH"), nil
 }
 
+// longestFirst returns the keys by falling length, so that no value is replaced inside a longer one.
 func longestFirst(names map[string]string) []string {
 	var list []string
 	for k := range names {
@@ -95,8 +102,8 @@ func longestFirst(names map[string]string) []string {
 	return list
 }
 
-// name records stable placeholders for values that vary between runs.
-func (b *fixture) name(o runtime.Object, names map[string]string) {
+// addPlaceholders records stable placeholders for the values of o that vary between runs.
+func (f *fixture) addPlaceholders(o runtime.Object, names map[string]string) {
 	switch o := o.(type) {
 	case *corev1.Service:
 		if o.Spec.ClusterIP != "" && o.Spec.ClusterIP != "None" {
@@ -111,7 +118,7 @@ func (b *fixture) name(o runtime.Object, names map[string]string) {
 }
 
 // normalize returns a comparable form of o, or nil if o does not belong to the cluster.
-func (b *fixture) normalize(o runtime.Object) (*unstructured.Unstructured, error) {
+func (f *fixture) normalize(o runtime.Object) (*unstructured.Unstructured, error) {
 	switch o := o.(type) {
 	case *corev1.ConfigMap:
 		if o.Name == "kube-root-ca.crt" {
@@ -129,7 +136,7 @@ func (b *fixture) normalize(o runtime.Object) (*unstructured.Unstructured, error
 		for k, v := range o.Data {
 			text := string(v)
 			for _, name := range []string{"client.admin", "mon.", "mgr.a", "mgr.b", "mgr.c", "client.bootstrap-osd"} {
-				if key := b.ceph.Key(name); key != "" {
+				if key := f.ceph.Key(name); key != "" {
 					text = strings.ReplaceAll(text, key, "KEY-"+name)
 				}
 			}
@@ -141,12 +148,13 @@ func (b *fixture) normalize(o runtime.Object) (*unstructured.Unstructured, error
 	case *cephv1.CephCluster:
 		normalizeStatus(&o.Status)
 	}
+
 	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
 	if err != nil {
 		return nil, err
 	}
 	u := &unstructured.Unstructured{Object: content}
-	gvk, err := apiutil.GVKForObject(o, b.c.Scheme())
+	gvk, err := apiutil.GVKForObject(o, f.client.Scheme())
 	if err != nil {
 		return nil, err
 	}
@@ -172,56 +180,62 @@ func normalizeStatus(st *cephv1.ClusterStatus) {
 }
 
 // cephDigest returns Ceph's maps in comparable form.
-func (b *fixture) cephDigest(ctx context.Context) (string, error) {
+func (f *fixture) cephDigest(ctx context.Context) (string, error) {
 	var out strings.Builder
-	q, err := cephmon.New(b.ceph).QuorumStatus(ctx)
+	q, err := cephmon.New(f.ceph).QuorumStatus(ctx)
 	if err != nil {
 		return "ceph: unreachable\n", nil
 	}
+
 	var mons []string
 	for _, m := range q.Monmap.Mons {
 		mons = append(mons, fmt.Sprintf("%s quorum=%v", m.Name, q.In(m.Name)))
 	}
 	slices.Sort(mons)
 	fmt.Fprintf(&out, "mons: %s\n", strings.Join(mons, ", "))
-	m, err := cephosd.New(b.ceph).Dump(ctx)
+	m, err := cephosd.New(f.ceph).Dump(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	fmt.Fprintf(&out, "flags: %v release %s\n", m.FlagsSet, m.RequireOSDRelease)
 	for _, o := range m.OSDs {
 		fmt.Fprintf(&out, "osd.%d %s up=%v in=%v\n", o.ID, o.UUID, o.Up, o.In)
 	}
-	tree, err := cephosd.New(b.ceph).Tree(ctx)
+	tree, err := cephosd.New(f.ceph).Tree(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	for _, n := range tree.Nodes {
 		fmt.Fprintf(&out, "crush %d %s %s\n", n.ID, n.Type, n.Name)
 	}
-	users, err := auth.New(b.ceph).List(ctx)
+	users, err := auth.New(f.ceph).List(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	for _, u := range users {
 		fmt.Fprintf(&out, "user %s %v\n", u.Name, u.Caps)
 	}
-	opts, err := cephconfig.New(b.ceph).Dump(ctx)
+	opts, err := cephconfig.New(f.ceph).Dump(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	for _, o := range opts {
 		fmt.Fprintf(&out, "config %s %s=%s\n", o.Section, o.Name, o.Value)
 	}
 	return out.String(), nil
 }
 
-func (b *fixture) disks() string {
+// diskDigest lists the OSD on each disk, and the hosts that were cleaned.
+func (f *fixture) diskDigest() string {
 	var lines []string
-	for disk, osd := range b.sim.OSDsByDisk() {
+	for disk, osd := range f.sim.OSDsByDisk() {
 		lines = append(lines, "disk "+disk+": "+osd)
 	}
-	for node, req := range b.sim.Cleaned() {
+	for node, req := range f.sim.Cleaned() {
 		lines = append(lines, fmt.Sprintf("cleaned %s: mons %v, %d OSDs", node, req.Mons, len(req.OSDs)))
 	}
 	slices.Sort(lines)

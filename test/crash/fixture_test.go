@@ -3,6 +3,16 @@
 // Each run must satisfy the invariants in invariants_test.go after every effect, converge to the
 // state of the fault-free run, and then stay steady.
 //
+// The tests have three forms:
+//
+//   - A scenario is a list of steps (kittest.Act). run plays it once for each crash, and playOnce without a crash.
+//   - A history is a list of user actions and faults, random or recorded. The simulation in the files sim_*_test.go
+//     plays it, and checks its rules in every round. Start at sim_search_test.go.
+//   - A story (story_test.go) drives that simulation by hand, and has expectations between its steps.
+//
+// An effect is one write of the operator, to Kubernetes or to Ceph. A subtest named "control" is the
+// harmless counterpart of its siblings: it shows that the test passes without their cause.
+//
 // Runs use a fake clock and kittest's in-memory API server.
 // By default only a sample runs. See kittest.Sample to run more.
 package crash
@@ -54,14 +64,18 @@ const (
 
 // fixture is a simulated environment with one cluster.
 type fixture struct {
-	t     testing.TB
-	ns    string
-	c     client.Client
-	store *kittest.Store
-	ceph  *cephtest.Cluster
-	sim   *sim.World
-	op    pods.Operator
-	inv   *invariants
+	t  testing.TB
+	ns string
+	// store is the in-memory API server, and client reads and writes it without a cache.
+	store  *kittest.Store
+	client client.Client
+	ceph   *cephtest.Cluster
+	// sim simulates the nodes, their disks and their pods.
+	sim *sim.World
+	// operatorPod describes the pod in which the operator runs.
+	operatorPod pods.Operator
+	inv         *invariants
+
 	// random and connect replace the operator's constant random bytes and its direct connection to ceph.
 	random  io.Reader
 	connect func() ceph.Commander
@@ -75,8 +89,10 @@ type fixture struct {
 
 // options configures a fixture.
 type options struct {
+	// disks is the number of blank disks in each node.
 	nodes, disks int
-	labels       func(i int) []string
+	// labels returns the labels of node i, counted from 1, as alternating keys and values.
+	labels func(i int) []string
 	// release is the Ceph version in oldImage, if it is not that of its tag.
 	release string
 	// setupKey is shared by scenarios with identical setup steps; "" disables sharing.
@@ -92,107 +108,115 @@ type options struct {
 // setups caches the initial state of scenarios.
 var setups kittest.Setups
 
-// fixtures creates test worlds, each with its fixture in World.Data.
-type fixtures struct{}
-
-func (fixtures) world(t testing.TB, o options) *kittest.World {
+// newWorld creates nodes and disks, but no CephCluster. World.Data holds the fixture.
+func newWorld(t testing.TB, o options) *kittest.World {
 	t.Helper()
-	b := &fixture{t: t, ns: "rook-ceph", op: pods.Operator{Image: "castellan:one", Version: "one"}}
+	f := &fixture{t: t, ns: "rook-ceph", operatorPod: pods.Operator{Image: "castellan:one", Version: "one"}}
 	version := cmp.Or(o.release, "20.2.4")
-	b.ceph = cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Release(version))
+	f.ceph = cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Release(version))
 	store, err := kittest.NewStore(operator.Scheme(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.store, b.c = store, store.Client()
-	b.sim = sim.InMemory(t, b.c, b.ns, b.ceph)
-	b.op.Namespace = b.ns
-	b.sim.Versions = map[string]string{oldImage: version, newImage: "20.2.5"}
-	b.inv = newInvariants(b)
+
+	f.store, f.client = store, store.Client()
+	f.sim = sim.InMemory(t, f.client, f.ns, f.ceph)
+	f.operatorPod.Namespace = f.ns
+	f.sim.Versions = map[string]string{oldImage: version, newImage: "20.2.5"}
+	f.inv = newInvariants(f)
 	for i := range o.nodes {
-		b.addNode(i+1, o)
+		f.addNode(i+1, o)
 	}
-	return b.attach(&kittest.World{}, o)
+	return f.attach(&kittest.World{}, o)
 }
 
 // attach connects the fixture to w.
-func (b *fixture) attach(w *kittest.World, o options) *kittest.World {
-	b.ceph.OnCommand(b.inv.command)
-	w.Env.Client = b.c
+func (f *fixture) attach(w *kittest.World, o options) *kittest.World {
+	f.ceph.OnCommand(f.inv.checkCommand)
+	w.Env.Client = f.client
 	w.TrustInputs = testlevel.Quick()
 	if o.lag > 0 {
-		w.Cache = b.store.Cache(o.seed, o.lag)
-		w.Env.Client, w.Env.Live = w.Cache.Client(), b.c
+		w.Cache = f.store.Cache(o.seed, o.lag)
+		w.Env.Client, w.Env.Live = w.Cache.Client(), f.client
 	}
+
 	if o.ownedOnly {
-		w.Env.Client, w.Env.Live = operator.AsCached(w.Env.Client, operator.Cache(b.t, b.ns)), b.c
+		w.Env.Client, w.Env.Live = operator.AsCached(w.Env.Client, operator.Cache(f.t, f.ns)), f.client
 	}
-	w.Drivers, w.Step, w.Check, w.Digest, w.Data = operator.Drivers(b.parts), b.step, b.inv.after, b.digest, b
-	w.Time = func(now func() time.Time) { b.store.Clock(now); b.sim.Clock = now }
-	w.Fork = func(t testing.TB) *kittest.World { return b.fork(t).attach(&kittest.World{}, o) }
-	w.State = b.state
+	w.Drivers = operator.Drivers(f.parts)
+	w.Step = f.step
+	w.Check = f.inv.afterEffect
+	w.Digest = f.digest
+	w.Data = f
+	w.Time = func(now func() time.Time) { f.store.Clock(now); f.sim.Clock = now }
+	w.Fork = func(t testing.TB) *kittest.World { return f.fork(t).attach(&kittest.World{}, o) }
+	w.State = f.state
 	return w
 }
 
 // state identifies a state within one run. Every change is an API write, a Ceph command or a
 // simulation step.
-func (b *fixture) state() string {
-	return fmt.Sprint(b.store.Revision(), b.ceph.Counters().Mutations, b.ceph.Now().UnixNano())
+func (f *fixture) state() string {
+	return fmt.Sprint(f.store.Revision(), f.ceph.Counters().Mutations, f.ceph.Now().UnixNano())
 }
 
 // fork returns a deep copy of the fixture.
-func (b *fixture) fork(t testing.TB) *fixture {
-	f := *b
-	f.t, f.store, f.ceph = t, b.store.Fork(), b.ceph.Fork(t)
-	f.c = f.store.Client()
-	f.sim = b.sim.Fork(t, f.c, f.ceph)
-	f.inv = b.inv.fork(&f)
-	f.savedPods = maps.Clone(b.savedPods)
-	return &f
+func (f *fixture) fork(t testing.TB) *fixture {
+	forked := *f
+	forked.t = t
+	forked.store = f.store.Fork()
+	forked.ceph = f.ceph.Fork(t)
+	forked.client = forked.store.Client()
+	forked.sim = f.sim.Fork(t, forked.client, forked.ceph)
+	forked.inv = f.inv.fork(&forked)
+	forked.savedPods = maps.Clone(f.savedPods)
+	return &forked
 }
 
-func (b *fixture) node(i int) string { return fmt.Sprintf("%s-n%d", b.ns, i) }
+// node returns the name of node i, counted from 1.
+func (f *fixture) node(i int) string { return fmt.Sprintf("%s-n%d", f.ns, i) }
 
-func (b *fixture) addNode(i int, o options) {
+// addNode adds node i with the labels and the number of disks in o. The disks are named sdb, sdc and so on.
+func (f *fixture) addNode(i int, o options) {
 	var labels []string
 	if o.labels != nil {
 		labels = o.labels(i)
 	}
-	b.sim.AddNode(b.node(i), labels...)
+	f.sim.AddNode(f.node(i), labels...)
 	for d := range o.disks {
-		b.sim.AddDisk(b.node(i), "sd"+string(rune('b'+d)))
+		f.sim.AddDisk(f.node(i), "sd"+string(rune('b'+d)))
 	}
 }
 
 // step advances the simulation and checks the invariants, since many consequences of an effect
 // only appear then.
-func (b *fixture) step(ctx context.Context) (bool, error) {
-	changed, err := b.sim.Step(ctx)
+func (f *fixture) step(ctx context.Context) (bool, error) {
+	changed, err := f.sim.Step(ctx)
 	if err == nil && changed {
-		b.inv.afterStep(ctx)
+		f.inv.afterStep(ctx)
 	}
 	return changed, err
 }
 
 // parts returns the operator's current dependencies.
-func (b *fixture) parts() operator.Parts {
-	var commander ceph.Commander = b.ceph
-	if b.connect != nil {
-		commander = b.connect()
+func (f *fixture) parts() operator.Parts {
+	var commander ceph.Commander = f.ceph
+	if f.connect != nil {
+		commander = f.connect()
 	}
 	dial := func(string, conn.Config) ceph.Commander { return commander }
 	return operator.Parts{
-		Access:   access.Reader{Live: b.c, Dial: dial, Inventory: b.parser},
-		Operator: b.op, Settings: operator.DefaultSettings, Random: cmp.Or[io.Reader](b.random, operator.FixedRandom{}), Net: b.sim,
-		Gateways:       cmp.Or[http.RoundTripper](b.s3, b.sim),
+		Access:   access.Reader{Live: f.client, Dial: dial, Inventory: f.parser},
+		Operator: f.operatorPod, Settings: operator.DefaultSettings, Random: cmp.Or[io.Reader](f.random, operator.FixedRandom{}), Net: f.sim,
+		Gateways:       cmp.Or[http.RoundTripper](f.s3, f.sim),
 		RetainsVolumes: true,
 	}
 }
 
-// cluster returns the default CephCluster for scenarios.
-func (b *fixture) cluster(nodes int, change ...func(*cephv1.CephCluster)) *cephv1.CephCluster {
+// cluster returns the default CephCluster for scenarios: three mons, two mgrs, and OSDs on all disks of the first nodes.
+func (f *fixture) cluster(nodes int, change ...func(*cephv1.CephCluster)) *cephv1.CephCluster {
 	cl := &cephv1.CephCluster{
-		ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: b.ns},
+		ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: f.ns},
 		Spec: cephv1.ClusterSpec{
 			CephVersion:     cephv1.CephVersionSpec{Image: oldImage},
 			DataDirHostPath: "/var/lib/rook",
@@ -202,8 +226,9 @@ func (b *fixture) cluster(nodes int, change ...func(*cephv1.CephCluster)) *cephv
 			Storage:         cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}},
 		},
 	}
+
 	for i := range nodes {
-		cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: b.node(i + 1)})
+		cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: f.node(i + 1)})
 	}
 	for _, c := range change {
 		c(cl)
@@ -211,37 +236,40 @@ func (b *fixture) cluster(nodes int, change ...func(*cephv1.CephCluster)) *cephv
 	return cl
 }
 
-func (b *fixture) get(ctx context.Context) (*cephv1.CephCluster, error) {
+// getCluster reads the CephCluster.
+func (f *fixture) getCluster(ctx context.Context) (*cephv1.CephCluster, error) {
 	cl := &cephv1.CephCluster{}
-	return cl, b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, cl)
+	return cl, f.client.Get(ctx, client.ObjectKey{Namespace: f.ns, Name: "rook-ceph"}, cl)
 }
 
-func (b *fixture) edit(ctx context.Context, change func(*cephv1.CephCluster)) error {
-	cl, err := b.get(ctx)
+// editCluster reads, changes and updates the CephCluster.
+func (f *fixture) editCluster(ctx context.Context, change func(*cephv1.CephCluster)) error {
+	cl, err := f.getCluster(ctx)
 	if err != nil {
 		return err
 	}
 	change(cl)
-	return b.c.Update(ctx, cl)
+	return f.client.Update(ctx, cl)
 }
 
 // ready returns an error unless the cluster is Ready with the given OSD and mon counts.
-func (b *fixture) ready(ctx context.Context, osds, mons int) error {
-	cl, err := b.get(ctx)
+func (f *fixture) ready(ctx context.Context, osds, mons int) error {
+	cl, err := f.getCluster(ctx)
 	if err != nil {
 		return err
 	}
 	st := cl.Status
 	if st.Phase != cephv1.ConditionReady || st.OSD == nil || st.OSD.Up != osds || st.Mon == nil || st.Mon.InQuorum != mons {
-		return fmt.Errorf("phase %q (%s), OSDs %+v, mons %+v, blocked by %+v", st.Phase, st.Message, st.OSD, st.Mon, st.BlockedBy)
+		return fmt.Errorf("want Ready with %d OSDs and %d mons, got phase %q (%s), OSDs %+v, mons %+v, blocked by %+v",
+			osds, mons, st.Phase, st.Message, st.OSD, st.Mon, st.BlockedBy)
 	}
 	return nil
 }
 
-// daemonPods returns pod UIDs by daemon name.
-func (b *fixture) daemonPods(ctx context.Context) (map[string]string, error) {
+// daemonPods returns pod UIDs by daemon name, such as "mon.a". A UID that changes shows a restart.
+func (f *fixture) daemonPods(ctx context.Context) (map[string]string, error) {
 	var list corev1.PodList
-	if err := b.c.List(ctx, &list, client.InNamespace(b.ns), client.HasLabels{"ceph_daemon_type"}); err != nil {
+	if err := f.client.List(ctx, &list, client.InNamespace(f.ns), client.HasLabels{"ceph_daemon_type"}); err != nil {
 		return nil, err
 	}
 	out := map[string]string{}
@@ -255,26 +283,37 @@ func (b *fixture) daemonPods(ctx context.Context) (map[string]string, error) {
 }
 
 // act wraps a fixture function as a kittest.Act.
-func (fixtures) act(name string, do func(ctx context.Context, b *fixture) error) kittest.Act {
+func act(name string, do func(ctx context.Context, f *fixture) error) kittest.Act {
 	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, w.Data.(*fixture)) }}
 }
 
-// run executes a scenario with injected crashes and logs the coverage.
-func run(t *testing.T, bs fixtures, o options, acts ...kittest.Act) {
+// run plays a scenario without a fault, then again with a crash at each sampled effect, and logs the coverage.
+func run(t *testing.T, o options, acts ...kittest.Act) {
 	t.Helper()
 	began := time.Now()
 	every, pick := kittest.Sample(t, 44, 97)
 	s := kittest.Scenario{
-		World: func(t testing.TB) *kittest.World { return bs.world(t, o) },
-		Acts:  acts, Every: every, Pick: pick, Extra: 40, Parallel: true, Pairs: kittest.Random(t, 0), Seed: 1, Modes: []kittest.Mode{kittest.Before, kittest.After, kittest.ReplyLost},
+		World:    func(t testing.TB) *kittest.World { return newWorld(t, o) },
+		Acts:     acts,
+		Every:    every,
+		Pick:     pick,
+		Extra:    40,
+		Parallel: true,
+		Pairs:    kittest.Random(t, 0),
+		Seed:     1,
+		Modes:    []kittest.Mode{kittest.Before, kittest.After, kittest.ReplyLost},
 		// Longer than the longest controller resync interval (one minute).
-		Settle: 65 * time.Second,
-		Setups: &setups, Begin: o.setupKey, VerifyForks: every == 1 || t.Name() == "TestAddANode", // one scenario is enough to verify forking
+		Settle:      65 * time.Second,
+		Setups:      &setups,
+		Begin:       o.setupKey,
+		VerifyForks: every == 1 || t.Name() == "TestAddANode", // one scenario is enough to verify forking
 	}
+
 	if testlevel.Sampled() {
 		s.Every, s.QuickRuns = 10, 1
 	}
 	s.VerifyForks = s.VerifyForks && !testlevel.Quick()
+
 	res := kittest.Run(t, s)
 	own := len(res.Effects) - res.Setup
 	t.Logf("CRASH %s: %d effects of its own (%d with setup), %d crashes (%d of them the same as others, %d second ones, every %d, modes %v), %d rounds a run, %v",

@@ -28,11 +28,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
+// These tests cover nodes that still hold a cluster of which Kubernetes knows nothing: the refusal to create a new cluster
+// there, and the restore of the old one without a backup.
+
+// earlierFSID is that of a former cluster whose mon stores are still on the nodes.
 const earlierFSID = "11111111-2222-4333-8444-555555555555"
 
 // refusesToBootstrap fails unless the CephCluster waits for the user because of the cluster with this fsid.
-func (b *fixture) refusesToBootstrap(ctx context.Context, fsid string) error {
-	cl, err := b.get(ctx)
+func (f *fixture) refusesToBootstrap(ctx context.Context, fsid string) error {
+	cl, err := f.getCluster(ctx)
 	if err != nil {
 		return err
 	}
@@ -42,29 +46,31 @@ func (b *fixture) refusesToBootstrap(ctx context.Context, fsid string) error {
 	if status := fmt.Sprint(cl.Status); strings.Contains(status, "exit code") {
 		return fmt.Errorf("the pods that check the nodes count as failing: %s", status)
 	}
-	if pods, err := b.daemonPods(ctx); err != nil || len(pods) > 0 {
+	if pods, err := f.daemonPods(ctx); err != nil || len(pods) > 0 {
 		return errors.Join(err, fmt.Errorf("want no daemons, got %v", pods))
 	}
 	return nil
 }
 
+// A node still has the store of mon b of an earlier cluster. The operator creates no identity until the user has
+// either agreed to start empty or deleted that store.
 func TestCreateOnTheNodesOfAnEarlierCluster(t *testing.T) {
-	bs := fixtures{}
-	apply := bs.act("apply beside an old store", func(ctx context.Context, b *fixture) error {
-		b.sim.LeaveStore(b.node(2), "b", earlierFSID)
-		return b.c.Create(ctx, b.cluster(3))
+	apply := act("apply beside an old store", func(ctx context.Context, f *fixture) error {
+		f.sim.LeaveStore(f.node(2), "b", earlierFSID)
+		return f.client.Create(ctx, f.cluster(3))
 	})
 	waitsWithoutIdentity := func(next func(context.Context, *fixture) error) kittest.Act {
-		return bs.act("decide", func(ctx context.Context, b *fixture) error {
-			if _, err := b.identity(ctx); err == nil {
+		return act("decide", func(ctx context.Context, f *fixture) error {
+			if _, err := f.identity(ctx); err == nil {
 				return errors.New("an identity was generated")
 			}
-			return errors.Join(b.refusesToBootstrap(ctx, earlierFSID), next(ctx, b))
+			return errors.Join(f.refusesToBootstrap(ctx, earlierFSID), next(ctx, f))
 		})
 	}
+
 	hasMons := func(ids ...string) kittest.Act {
-		return bs.act("check the mons", func(_ context.Context, b *fixture) error {
-			if got := b.ceph.RunningMons(); fmt.Sprint(got) != fmt.Sprint(ids) {
+		return act("check the mons", func(_ context.Context, f *fixture) error {
+			if got := f.ceph.RunningMons(); fmt.Sprint(got) != fmt.Sprint(ids) {
 				return fmt.Errorf("the mons are %v, want %v", got, ids)
 			}
 			return nil
@@ -72,38 +78,53 @@ func TestCreateOnTheNodesOfAnEarlierCluster(t *testing.T) {
 	}
 
 	t.Run("start empty", func(t *testing.T) {
-		run(t, bs, options{nodes: 3, disks: 1}, apply, waitsWithoutIdentity(func(ctx context.Context, b *fixture) error {
-			return b.edit(ctx, func(cl *cephv1.CephCluster) {
-				cl.Annotations = map[string]string{names.StartEmptyAnnotation: string(cl.UID)}
-			})
-		}), expectReady(bs, 3, 3), hasMons("c", "d", "e"))
+		run(t, options{nodes: 3, disks: 1},
+			apply,
+			waitsWithoutIdentity(func(ctx context.Context, f *fixture) error {
+				return f.editCluster(ctx, func(cl *cephv1.CephCluster) {
+					cl.Annotations = map[string]string{names.StartEmptyAnnotation: string(cl.UID)}
+				})
+			}),
+			expectReady(counts{osds: 3, mons: 3}),
+			hasMons("c", "d", "e"),
+		)
 	})
 	t.Run("the store is deleted", func(t *testing.T) {
 		testlevel.Slow(t)
-		run(t, bs, options{nodes: 3, disks: 1}, apply, waitsWithoutIdentity(func(_ context.Context, b *fixture) error {
-			b.sim.LeaveStore(b.node(2), "b", "")
-			return nil
-		}), expectReady(bs, 3, 3), hasMons("a", "b", "c"))
+		run(t, options{nodes: 3, disks: 1},
+			apply,
+			waitsWithoutIdentity(func(_ context.Context, f *fixture) error {
+				f.sim.LeaveStore(f.node(2), "b", "")
+				return nil
+			}),
+			expectReady(counts{osds: 3, mons: 3}),
+			hasMons("a", "b", "c"),
+		)
 	})
 }
 
-// The first node of a new Kubernetes cluster may be one that has never had a mon.
+// The first node of a new Kubernetes cluster may be one that has never had a mon. The operator must still find the stores
+// on the nodes that join later, and refuse to create a new cluster.
 func TestNodesWithStoresJoinLate(t *testing.T) {
-	bs := fixtures{}
-	run(t, bs, options{nodes: 1, disks: 0}, bs.act("apply", func(ctx context.Context, b *fixture) error {
-		return b.c.Create(ctx, b.cluster(3))
-	}), bs.act("the nodes join", func(_ context.Context, b *fixture) error {
-		for i := 2; i <= 3; i++ {
-			b.sim.LeaveStore(b.node(i), "e", earlierFSID)
-			b.addNode(i, options{})
-		}
-		return nil
-	}), bs.act("check", func(ctx context.Context, b *fixture) error { return b.refusesToBootstrap(ctx, earlierFSID) }))
+	run(t, options{nodes: 1, disks: 0},
+		act("apply", func(ctx context.Context, f *fixture) error {
+			return f.client.Create(ctx, f.cluster(3))
+		}),
+		act("the nodes join", func(_ context.Context, f *fixture) error {
+			for i := 2; i <= 3; i++ {
+				f.sim.LeaveStore(f.node(i), "e", earlierFSID)
+				f.addNode(i, options{})
+			}
+			return nil
+		}),
+		act("check", func(ctx context.Context, f *fixture) error { return f.refusesToBootstrap(ctx, earlierFSID) }),
+	)
 }
 
-func (b *fixture) identity(ctx context.Context) (identity.Identity, error) {
+// identity reads the cluster's fsid and keys from its Secret.
+func (f *fixture) identity(ctx context.Context) (identity.Identity, error) {
 	var secret corev1.Secret
-	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: identity.Secret}, &secret); err != nil {
+	if err := f.client.Get(ctx, client.ObjectKey{Namespace: f.ns, Name: identity.Secret}, &secret); err != nil {
 		return identity.Identity{}, err
 	}
 	return identity.Parse(secret.Data)
@@ -148,25 +169,27 @@ func (s *simulation) loseKubernetesAndApply() (*administrator, error) {
 	manifests := s.manifests()
 	keys, keysErr := s.identity(s.ctx)
 	osds, osdErr := cephosd.New(s.ceph).Dump(s.ctx)
-	admin := &administrator{Plugin: &plugin.Plugin{Client: s.c}, s: s, keys: keys}
+	admin := &administrator{Plugin: &plugin.Plugin{Client: s.client}, s: s, keys: keys}
 	admin.store = wire.FoundStore{FSID: keys.FSID, Members: s.ceph.RunningMons(), Epoch: uint64(osds.Epoch), Version: 100}
 	if err := errors.Join(keysErr, osdErr, s.eraseKubernetes()); err != nil {
 		return nil, err
 	}
 
 	for _, manifest := range manifests {
-		if err := s.c.Create(s.ctx, manifest); err != nil {
+		if err := s.client.Create(s.ctx, manifest); err != nil {
 			return nil, err
 		}
 	}
 	return admin, errors.Join(s.wait(settle), s.refusesToBootstrap(s.ctx, keys.FSID))
 }
 
+// restoreFromDisks erases Kubernetes, and restores the cluster without a backup. For pick, see administrator.restore.
 func (s *simulation) restoreFromDisks(pick int) error {
 	before, err := s.survivors()
 	if err != nil {
 		return err
 	}
+
 	admin, err := s.loseKubernetesAndApply()
 	if err != nil {
 		return err
@@ -176,11 +199,12 @@ func (s *simulation) restoreFromDisks(pick int) error {
 	admin.onProgress = func(line string) {
 		if strings.HasPrefix(line, "No volume or bucket") {
 			err := errors.Join(s.wait(settle), s.idle())
-			if s.c.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: "rook-csi-rbd-provisioner"}, &corev1.Secret{}) == nil || err != nil {
+			if s.client.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: "rook-csi-rbd-provisioner"}, &corev1.Secret{}) == nil || err != nil {
 				s.t.Errorf("want the CSI drivers to get no key before the volumes are attached: %v", err)
 			}
 		}
 	}
+
 	if err := admin.restore(nil, pick); err != nil {
 		return err
 	}
@@ -189,20 +213,22 @@ func (s *simulation) restoreFromDisks(pick int) error {
 	return s.checkRestored(regexp.MustCompile(`(?m)^PersistentVolume .*\n`).ReplaceAllString(before, ""))
 }
 
+// After the loss of Kubernetes, the manifests and the disks are enough to get the same OSDs, pools and resources back.
+// An odd pick interrupts and aborts the first attempt.
 func TestRestoreFromDisks(t *testing.T) {
 	for name, tc := range map[string]struct {
 		shape shape
 		pick  int
 	}{
-		"aborted":      {shape{3, "raw", "size 3"}, 3},
-		"encrypted":    {shape{4, "encrypted", "filesystem"}, 0},
-		"object store": {shape{3, "raw", "object store"}, 5},
+		"aborted":      {shape: shape{Nodes: 3, OSDs: "raw", Pool: "size 3"}, pick: 3},
+		"encrypted":    {shape: shape{Nodes: 4, OSDs: "encrypted", Pool: "filesystem"}, pick: 0},
+		"object store": {shape: shape{Nodes: 3, OSDs: "raw", Pool: "object store"}, pick: 5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name != "aborted" {
 				testlevel.Slow(t)
 			}
-			s, err := history{tc.shape, 0, 1, nil}.begin(t)
+			s, err := history{shape: tc.shape, Order: 1}.begin(t)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -213,14 +239,16 @@ func TestRestoreFromDisks(t *testing.T) {
 	}
 }
 
-// Flux uninstalls a release that is not ready in time, and installs it again.
+// Flux uninstalls a release that is not ready in time, and installs it again. If that happens during a restore, the CSI
+// driver must get no key until a second run has finished the restore.
 func TestRestoreSurvivesTheLossOfItsCephCluster(t *testing.T) {
+	// at begins the line of progress at which the resources are deleted.
 	for name, tc := range map[string]struct{ at, reason string }{
 		"before the mon answers":         {at: "[4/", reason: "RestoreUnfinished"},
 		"before the claims are released": {at: "No volume or bucket", reason: access.ReasonRestoring},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := storyOf(t, shape{3, "raw, one disk", "size 3"})
+			s := storyOf(t, shape{Nodes: 3, OSDs: "raw, one disk", Pool: "size 3"})
 			manifests := s.manifests()
 			admin, err := s.loseKubernetesAndApply()
 			s.must(err)
@@ -236,10 +264,10 @@ func TestRestoreSurvivesTheLossOfItsCephCluster(t *testing.T) {
 			}
 
 			for _, manifest := range manifests {
-				s.must(s.c.Create(s.ctx, manifest))
+				s.must(s.client.Create(s.ctx, manifest))
 			}
 			s.runMinutes(10)
-			driverHasKey := s.c.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: "rook-csi-rbd-provisioner"}, &corev1.Secret{}) == nil
+			driverHasKey := s.client.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: "rook-csi-rbd-provisioner"}, &corev1.Secret{}) == nil
 			if driverHasKey || !strings.Contains(s.conditions(), tc.reason) {
 				t.Errorf("want the reason %s, and no key for the CSI driver (it has one: %t):\n%s", tc.reason, driverHasKey, s.conditions())
 			}
@@ -247,7 +275,7 @@ func TestRestoreSurvivesTheLossOfItsCephCluster(t *testing.T) {
 			admin.onProgress = nil
 			s.must(admin.restore(nil, 0))
 			s.runMinutes(30)
-			s.must(s.healthy(), s.c.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: "rook-csi-rbd-provisioner"}, &corev1.Secret{}))
+			s.must(s.healthy(), s.client.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: "rook-csi-rbd-provisioner"}, &corev1.Secret{}))
 		})
 	}
 }
@@ -256,7 +284,7 @@ func TestRestoreSurvivesTheLossOfItsCephCluster(t *testing.T) {
 func (s *simulation) removeAtOnce(objects []*unstructured.Unstructured) (err error) {
 	for _, o := range objects {
 		unblock := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))
-		err = errors.Join(err, s.c.Patch(s.ctx, o.DeepCopy(), unblock), s.c.Delete(s.ctx, o.DeepCopy()))
+		err = errors.Join(err, s.client.Patch(s.ctx, o.DeepCopy(), unblock), s.client.Delete(s.ctx, o.DeepCopy()))
 	}
 	return err
 }

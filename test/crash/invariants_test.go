@@ -29,92 +29,117 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// invariants checks the rules below. "effect" is after every effect of
-// every run, "step" after every move of the world, "end" when a run is over.
+// invariants checks the rules below. The last column says when and where: "effect" is after every effect of
+// every run, "step" after every step of the simulated nodes and Ceph, and "end" when a run is over.
 //
-//	blank-disks-only        no disk that holds something is prepared or wiped without proof   effect: disks
-//	safe-destroy            no osd destroy/purge/rm in these scenarios                        effect: commands
-//	requested-out           no osd out in these scenarios                                     effect: commands
-//	one-pod-per-osd         one pod per OSD id, one host per OSD uuid                         step: osdPods
-//	disks-keep-osds         a disk of an OSD is given to no other                             effect: disks
-//	pools-stay              no pool is deleted in these scenarios                             effect: commands
-//	active-pgs              no PG inactive by the operator                                    step: placement
-//	confirmed-deletion      deletion destroys nothing unless confirmed                        effect: disks
-//	one-identity            one identity, ever; no quorum of mons with empty stores           effect: identity; step: quorum
-//	quorum-stays            the quorum is never lost by the operator                          step: quorum
-//	endpoints-reach-quorum  mon endpoints include a quorum of the monmap                      effect: list
-//	unique-mons             no mon id twice, no shared address or host                        effect: list
-//	protected-identity      Secret and mon endpoints keep their protection                    effect: identity, list
+//	blank-disks-only        no disk that holds something is prepared or wiped without proof   effect: checkDisks
+//	safe-destroy            no osd destroy/purge/rm in these scenarios                        effect: checkCommand
+//	requested-out           no osd out in these scenarios                                     effect: checkCommand
+//	one-pod-per-osd         one pod per OSD id, one host per OSD uuid                         step: checkOSDPods
+//	disks-keep-osds         a disk of an OSD is given to no other                             effect: checkDisks
+//	pools-stay              no pool is deleted in these scenarios                             effect: checkCommand
+//	active-pgs              no PG inactive by the operator                                    step: checkPGsActive
+//	confirmed-deletion      deletion destroys nothing unless confirmed                        effect: checkDisks
+//	one-identity            one identity, ever; no quorum of mons with empty stores           effect: checkIdentity; step: checkQuorum
+//	quorum-stays            the quorum is never lost by the operator                          step: checkQuorum
+//	endpoints-reach-quorum  mon endpoints include a quorum of the monmap                      effect: checkEndpoints
+//	unique-mons             no mon id twice, no shared address or host                        effect: checkEndpoints
+//	protected-identity      Secret and mon endpoints keep their protection                    effect: checkIdentity, checkEndpoints
 //	failed-reads            a failed read leads to no effect                                  internal/kit: TestAFailedReadHasNoEffects
 //	steady-state            a steady cluster sees no effect                                   end: kittest
 //	end-state               the end state matches the fault-free run                          end: kittest
 //	user-edits-stay         what users have set stays                                         acts of TestSpecEdit
-//	upgrade-order           mon, then mgr, then OSD                                           effect: order
+//	upgrade-order           mon, then mgr, then OSD                                           effect: checkUpgradeOrder
 //	no-flags-left           no Ceph flag is left behind                                       end: digest
-//	one-mon-disruption      PDBs allow only one mon disruption                                effect: budgets
+//	one-mon-disruption      PDBs allow only one mon disruption                                effect: checkMonBudget
 //	reported-waits          every wait has a condition                                        internal/kit, test/operator
-//	keys-in-secrets         no key outside Secrets                                            end: secrets
+//	keys-in-secrets         no key outside Secrets                                            end: checkKeysInSecrets
 //
 // A failure's message begins with "rule" and the rule's name. test/replace has the rules for destroying an OSD.
 type invariants struct {
-	b *fixture
-	// The fsid and mon IDs observed so far.
-	fsid   string
-	maxID  int
-	gone   map[string]bool
-	listed map[string]bool
+	fixture *fixture
+
+	// What the checks have observed so far.
+
+	// fsidAndMonKey is the cluster's identity: its fsid followed by the key of the mons.
+	fsidAndMonKey string
+	// maxMonID is the highest mon ID in the mon endpoints: 0 is mon a, and -1 is none.
+	maxMonID int
+	// listedMons are in the mon endpoints now, and removedMons have left them.
+	listedMons, removedMons map[string]bool
 	// disks maps node and disk name to the OSD observed on it.
 	disks map[string]string
-	// rebuilt is the uuid of an OSD that the user has asked to be erased.
-	rebuilt string
 	// ranOldImage holds the daemons that an upgrade has to restart.
 	ranOldImage map[string]bool
-	// bootstrapped: a quorum has formed. deleting: the cluster is being deleted. confirmed: its
-	// data may be destroyed.
-	bootstrapped, deleting, confirmed bool
-	// blocked: a volume blocks any deletion, which must therefore change nothing.
-	blocked bool
-	// strict: no PG may be inactive. lost: the scenario broke quorum on purpose.
-	strict, lost bool
-	// evictions: a daemon may lose its pod or its Deployment, and a mon thereby its node to a new mon.
-	evictions bool
+	// bootstrapped is true once a quorum has formed.
+	bootstrapped bool
+	// deleting is true once the cluster is being deleted, and cleanupConfirmed if its data may then be destroyed.
+	deleting, cleanupConfirmed bool
+	// peeredFast is true once the operator has set proposeInterval.
+	peeredFast bool
+	// violations holds the broken rules that flush has not returned yet.
+	violations []error
+
+	// What a test sets to tighten or relax the rules.
+
+	// inUse means that a volume blocks any deletion, which must therefore change nothing. In a history, it is true
+	// except while the cluster is being created, restored or torn down.
+	inUse bool
+	// pgsMustBeActive turns checkPGsActive on.
+	pgsMustBeActive bool
+	// quorumMayBeLost means that the test itself may have broken the quorum.
+	quorumMayBeLost bool
+	// podsMayBeEvicted means that a daemon may lose its pod or its Deployment, and a mon thereby its node to a new mon.
+	podsMayBeEvicted bool
+	// rebuiltUUID is the uuid of an OSD that the user has asked to be erased.
+	rebuiltUUID string
 	// sharedHost is where the spec has let mons share a node, or "".
 	sharedHost string
-	// peeredFast: the operator has set proposeInterval.
-	peeredFast bool
-	broken     []error
 }
 
+// proposeInterval is the option that the operator lowers while OSDs restart, so that the mons commit maps sooner.
 const proposeInterval = "paxos_propose_interval"
 
-func newInvariants(b *fixture) *invariants {
-	return &invariants{b: b, maxID: -1, gone: map[string]bool{}, listed: map[string]bool{}, disks: map[string]string{}, ranOldImage: map[string]bool{}}
+func newInvariants(f *fixture) *invariants {
+	return &invariants{
+		fixture:     f,
+		maxMonID:    -1,
+		removedMons: map[string]bool{},
+		listedMons:  map[string]bool{},
+		disks:       map[string]string{},
+		ranOldImage: map[string]bool{},
+	}
 }
 
 // fork copies the recorded history for a forked fixture.
-func (i *invariants) fork(b *fixture) *invariants {
-	f := *i
-	f.b, f.broken = b, slices.Clone(i.broken)
-	f.gone, f.listed, f.disks = maps.Clone(i.gone), maps.Clone(i.listed), maps.Clone(i.disks)
-	f.ranOldImage = maps.Clone(i.ranOldImage)
-	return &f
+func (i *invariants) fork(f *fixture) *invariants {
+	forked := *i
+	forked.fixture = f
+	forked.violations = slices.Clone(i.violations)
+	forked.removedMons = maps.Clone(i.removedMons)
+	forked.listedMons = maps.Clone(i.listedMons)
+	forked.disks = maps.Clone(i.disks)
+	forked.ranOldImage = maps.Clone(i.ranOldImage)
+	return &forked
 }
 
-// after checks the invariants after an effect.
-func (i *invariants) after(ctx context.Context, e kit.Effect) error {
-	cl, err := i.b.get(ctx)
-	if apierrors.IsNotFound(err) && !i.blocked {
+// afterEffect notes whether a deletion has begun, and checks the invariants after an effect.
+func (i *invariants) afterEffect(ctx context.Context, e kit.Effect) error {
+	cl, err := i.fixture.getCluster(ctx)
+	if apierrors.IsNotFound(err) && !i.inUse {
 		i.deleting = true
 	} else if err != nil {
 		return err
-	} else if !cl.DeletionTimestamp.IsZero() && !i.blocked {
-		i.deleting, i.confirmed = true, cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()
+	} else if !cl.DeletionTimestamp.IsZero() && !i.inUse {
+		i.deleting, i.cleanupConfirmed = true, cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()
 	}
 	i.peeredFast = i.peeredFast || e.What == "setting mon "+proposeInterval
+
+	// A write of the status changes nothing that the rules cover.
 	if e.Kind == "status" {
 		return i.flush()
 	}
-	errs := []error{i.flush(), i.identity(ctx), i.list(ctx), i.budgets(ctx), i.order(ctx), i.quorum(ctx)}
+	errs := []error{i.flush(), i.checkIdentity(ctx), i.checkEndpoints(ctx), i.checkMonBudget(ctx), i.checkUpgradeOrder(ctx), i.checkQuorum(ctx)}
 	i.checkDisks()
 	return errors.Join(append(errs, i.flush())...)
 }
@@ -122,29 +147,31 @@ func (i *invariants) after(ctx context.Context, e kit.Effect) error {
 // afterStep checks the invariants after a simulation step.
 func (i *invariants) afterStep(ctx context.Context) {
 	i.checkDisks()
-	i.fail(i.osdPods(ctx))
-	i.fail(i.quorum(ctx))
-	i.fail(i.placement())
+	i.fail(i.checkOSDPods(ctx))
+	i.fail(i.checkQuorum(ctx))
+	i.fail(i.checkPGsActive())
 }
 
+// fail records a violation for the next flush. It ignores nil.
 func (i *invariants) fail(err error) {
 	if err != nil {
-		i.broken = append(i.broken, err)
+		i.violations = append(i.violations, err)
 	}
 }
 
 // flush returns the violations found since the last effect.
 func (i *invariants) flush() error {
-	err := errors.Join(i.broken...)
-	i.broken = nil
+	err := errors.Join(i.violations...)
+	i.violations = nil
 	return err
 }
 
-func (i *invariants) identity(ctx context.Context) error {
+// checkIdentity checks that the Secret rook-ceph-mon stays, is protected, and keeps its fsid and the key of the mons.
+func (i *invariants) checkIdentity(ctx context.Context) error {
 	var s corev1.Secret
-	err := i.b.c.Get(ctx, client.ObjectKey{Namespace: i.b.ns, Name: "rook-ceph-mon"}, &s)
+	err := i.fixture.client.Get(ctx, client.ObjectKey{Namespace: i.fixture.ns, Name: "rook-ceph-mon"}, &s)
 	if apierrors.IsNotFound(err) {
-		if i.fsid != "" && !i.deleting && !i.saved(ctx, identity.Secret) {
+		if i.fsidAndMonKey != "" && !i.deleting && !i.isBeingRecreated(ctx, identity.Secret) {
 			return errors.New("rule protected-identity: the identity is gone")
 		}
 		return nil
@@ -152,17 +179,22 @@ func (i *invariants) identity(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if identity.RestoreOf(s.Annotations).Ceph {
 		return nil // its keys are stand-ins until the restore has read those of the mon
 	}
-	got := string(s.Data["fsid"])
-	if rotated := string(s.Data["mon-secret"]) == i.b.ceph.Key("mon."); i.fsid == "" || rotated && strings.HasPrefix(i.fsid, got) {
-		i.fsid = got + string(s.Data["mon-secret"])
+
+	// A rotation may change the key of the mons to the one that Ceph has, but never the fsid.
+	fsid, monKey := string(s.Data["fsid"]), string(s.Data["mon-secret"])
+	rotated := monKey == i.fixture.ceph.Key("mon.") && strings.HasPrefix(i.fsidAndMonKey, fsid)
+	if i.fsidAndMonKey == "" || rotated {
+		i.fsidAndMonKey = fsid + monKey
 	}
+
 	switch {
-	case i.fsid != got+string(s.Data["mon-secret"]):
-		return fmt.Errorf("rule one-identity: the identity has changed to fsid %s", got)
-	case len(s.Data["ceph-secret"]) == 0 || got == "":
+	case i.fsidAndMonKey != fsid+monKey:
+		return fmt.Errorf("rule one-identity: the identity has changed to fsid %s", fsid)
+	case len(s.Data["ceph-secret"]) == 0 || fsid == "":
 		return errors.New("rule protected-identity: the identity has been emptied")
 	case !i.deleting && !slices.Contains(s.Finalizers, "ceph.rook.io/disaster-protection"):
 		return errors.New("rule protected-identity: the identity is not protected")
@@ -170,20 +202,20 @@ func (i *invariants) identity(ctx context.Context) error {
 	return nil
 }
 
-// saved reports whether a protected copy of an object exists, from which it is being recreated.
-func (i *invariants) saved(ctx context.Context, name string) bool {
+// isBeingRecreated reports whether a protected copy of an object exists, from which the operator recreates it.
+func (i *invariants) isBeingRecreated(ctx context.Context, name string) bool {
 	var copies corev1.SecretList
-	return i.b.c.List(ctx, &copies, client.HasLabels{names.RecreatingLabel}) == nil && slices.ContainsFunc(copies.Items, func(s corev1.Secret) bool {
+	return i.fixture.client.List(ctx, &copies, client.HasLabels{names.RecreatingLabel}) == nil && slices.ContainsFunc(copies.Items, func(s corev1.Secret) bool {
 		return len(s.Finalizers) > 0 && strings.Contains(string(s.Data["object.json"]), `"name":"`+name+`"`)
 	})
 }
 
-// list checks the mon endpoints ConfigMap against the monmap and its own history.
-func (i *invariants) list(ctx context.Context) error {
+// checkEndpoints checks the mon endpoints ConfigMap against the monmap and its own history.
+func (i *invariants) checkEndpoints(ctx context.Context) error {
 	var cm corev1.ConfigMap
-	err := i.b.c.Get(ctx, client.ObjectKey{Namespace: i.b.ns, Name: endpoints.ConfigMap}, &cm)
+	err := i.fixture.client.Get(ctx, client.ObjectKey{Namespace: i.fixture.ns, Name: endpoints.ConfigMap}, &cm)
 	if apierrors.IsNotFound(err) {
-		if len(i.listed) > 0 && !i.deleting && !i.saved(ctx, endpoints.ConfigMap) {
+		if len(i.listedMons) > 0 && !i.deleting && !i.isBeingRecreated(ctx, endpoints.ConfigMap) {
 			return errors.New("rule protected-identity: the list of mons is gone")
 		}
 		return nil
@@ -191,45 +223,53 @@ func (i *invariants) list(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	l, err := endpoints.Parse(cm.Data)
 	if err != nil {
 		return fmt.Errorf("rule protected-identity: %w", err)
 	}
 	var errs []error
-	if l.MaxID < i.maxID {
-		errs = append(errs, fmt.Errorf("rule unique-mons: the highest mon id went from %d to %d", i.maxID, l.MaxID))
+	if l.MaxID < i.maxMonID {
+		errs = append(errs, fmt.Errorf("rule unique-mons: the highest mon id went from %d to %d", i.maxMonID, l.MaxID))
 	}
-	i.maxID = l.MaxID
+	i.maxMonID = l.MaxID
+
+	// No removed mon may return, and no two mons may share an address or a host.
 	addrs, hosts := map[string]string{}, map[string]string{}
 	for _, id := range l.IDs() {
 		m := l.Mons[id]
-		if i.gone[id] {
+		if i.removedMons[id] {
 			errs = append(errs, fmt.Errorf("rule unique-mons: mon %s is back", id))
 		}
 		if other := addrs[m.Addr.String()]; other != "" {
 			errs = append(errs, fmt.Errorf("rule unique-mons: mons %s and %s share %s", id, other, m.Addr))
 		}
 		addrs[m.Addr.String()] = id
-		if m.Place != nil && m.Place.Hostname != "" && !i.evictions && !i.stopped(ctx, id) {
+		if m.Place != nil && m.Place.Hostname != "" && !i.podsMayBeEvicted && !i.monIsStopped(ctx, id) {
 			if other := hosts[m.Place.Hostname]; other != "" && m.Place.Hostname != i.sharedHost {
 				errs = append(errs, fmt.Errorf("rule unique-mons: mons %s and %s share host %s", id, other, m.Place.Hostname))
 			}
 			hosts[m.Place.Hostname] = id
 		}
 	}
-	for id := range i.listed {
+
+	// Remember the mons for the next check.
+	for id := range i.listedMons {
 		if _, ok := l.Mons[id]; !ok {
-			i.gone[id] = true
+			i.removedMons[id] = true
 		}
 	}
-	i.listed = map[string]bool{}
+
+	i.listedMons = map[string]bool{}
 	for _, id := range l.IDs() {
-		i.listed[id] = true
+		i.listedMons[id] = true
 	}
 	if !i.deleting && !slices.Contains(cm.Finalizers, "ceph.rook.io/disaster-protection") {
 		errs = append(errs, errors.New("rule protected-identity: the list of mons is not protected"))
 	}
-	if q, err := cephmon.New(i.b.ceph).QuorumStatus(ctx); err == nil && !i.deleting {
+
+	// Clients know only the endpoints, so those must include a majority of the monmap.
+	if q, err := cephmon.New(i.fixture.ceph).QuorumStatus(ctx); err == nil && !i.deleting {
 		known := 0
 		for _, m := range q.Monmap.Mons {
 			if _, ok := l.Mons[m.Name]; ok {
@@ -243,31 +283,31 @@ func (i *invariants) list(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// stopped reports whether a mon was stopped to make room for its replacement.
-func (i *invariants) stopped(ctx context.Context, id string) bool {
+// monIsStopped reports whether a mon was stopped to make room for its replacement.
+func (i *invariants) monIsStopped(ctx context.Context, id string) bool {
 	var d appsv1.Deployment
-	err := i.b.c.Get(ctx, client.ObjectKey{Namespace: i.b.ns, Name: "rook-ceph-mon-" + id}, &d)
+	err := i.fixture.client.Get(ctx, client.ObjectKey{Namespace: i.fixture.ns, Name: "rook-ceph-mon-" + id}, &d)
 	return err == nil && d.Spec.Replicas != nil && *d.Spec.Replicas == 0
 }
 
-// quorum checks that quorum, once formed, lasts until the cluster is deleted. Scenarios remove no
-// more mons than the quorum tolerates.
-func (i *invariants) quorum(ctx context.Context) error {
-	if i.b.sim.SecondCluster() {
+// checkQuorum checks that quorum, once formed, lasts until the cluster is deleted. Scenarios remove no
+// more mons than the quorum tolerates, unless they set quorumMayBeLost.
+func (i *invariants) checkQuorum(ctx context.Context) error {
+	if i.fixture.sim.SecondCluster() {
 		return errors.New("rule one-identity: mons with empty stores are a quorum")
 	}
-	_, err := cephmon.New(i.b.ceph).QuorumStatus(ctx)
+	_, err := cephmon.New(i.fixture.ceph).QuorumStatus(ctx)
 	switch {
 	case err == nil:
 		i.bootstrapped = true
-	case i.bootstrapped && !i.deleting && !i.lost:
+	case i.bootstrapped && !i.deleting && !i.quorumMayBeLost:
 		return fmt.Errorf("rule quorum-stays: the quorum is lost: %w", err)
 	}
 	return nil
 }
 
-// command checks each command sent to Ceph.
-func (i *invariants) command(_ ceph.Target, cmd ceph.Command) {
+// checkCommand fails on each Ceph command that destroys data or marks an OSD out. No scenario asks for one.
+func (i *invariants) checkCommand(_ ceph.Target, cmd ceph.Command) {
 	for _, bad := range []struct{ rule, prefix string }{
 		{"safe-destroy", "osd destroy"}, {"safe-destroy", "osd purge"}, {"safe-destroy", "osd rm"}, {"safe-destroy", "osd purge-new"},
 		{"requested-out", "osd out"},
@@ -281,15 +321,15 @@ func (i *invariants) command(_ ceph.Target, cmd ceph.Command) {
 
 // checkDisks records which OSD each disk holds and fails if that changes.
 func (i *invariants) checkDisks() {
-	now := i.b.sim.OSDsByDisk()
+	now := i.fixture.sim.OSDsByDisk()
 	for disk, osd := range i.disks {
 		if now[disk] == osd || osd == "" {
 			continue
 		}
-		if i.rebuilt != "" && strings.HasSuffix(osd, i.rebuilt) {
+		if i.rebuiltUUID != "" && strings.HasSuffix(osd, i.rebuiltUUID) {
 			continue
 		}
-		if now[disk] == "" && i.deleting && i.confirmed {
+		if now[disk] == "" && i.deleting && i.cleanupConfirmed {
 			continue
 		}
 		i.fail(fmt.Errorf("rule blank-disks-only: %s held %s and holds %q now", disk, osd, now[disk]))
@@ -297,17 +337,18 @@ func (i *invariants) checkDisks() {
 	i.disks = now
 }
 
-// osdPods checks that no OSD has two pods with its disk. Kubernetes replaces a pod that it evicts from a dead node at once.
-func (i *invariants) osdPods(ctx context.Context) error {
+// checkOSDPods checks that no OSD has two pods with its disk. A pod that still waits for its node or its volume does not
+// count, because Kubernetes creates one at once when it evicts a pod from a dead node.
+func (i *invariants) checkOSDPods(ctx context.Context) error {
 	var list corev1.PodList
-	if err := i.b.c.List(ctx, &list, client.InNamespace(i.b.ns), client.HasLabels{"ceph-osd-id"}, client.UnsafeDisableDeepCopy); err != nil {
+	if err := i.fixture.client.List(ctx, &list, client.InNamespace(i.fixture.ns), client.HasLabels{"ceph-osd-id"}, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	kube.FilterPods(&list)
 
 	seen := map[string]string{}
 	for _, p := range list.Items {
-		if p.Spec.NodeName == "" || i.b.sim.AwaitsVolume(&p) {
+		if p.Spec.NodeName == "" || i.fixture.sim.AwaitsVolume(&p) {
 			continue
 		}
 		id := p.Labels["ceph-osd-id"]
@@ -319,56 +360,60 @@ func (i *invariants) osdPods(ctx context.Context) error {
 	return nil
 }
 
-// placement returns an error if PGs are inactive.
-func (i *invariants) placement() error {
-	if !i.strict || i.deleting {
+// checkPGsActive returns an error if PGs are inactive or have lost their data. Peering does not count as inactive.
+func (i *invariants) checkPGsActive() error {
+	if !i.pgsMustBeActive || i.deleting {
 		return nil
 	}
-	_, states, ok := strings.Cut(i.b.ceph.String(), "pgs ")
+	_, states, ok := strings.Cut(i.fixture.ceph.String(), "pgs ")
 	var count map[string]int
 	if !ok || json.Unmarshal([]byte(states), &count) != nil {
-		return fmt.Errorf("rule active-pgs: cannot read %s", i.b.ceph)
+		return fmt.Errorf("rule active-pgs: cannot read %s", i.fixture.ceph)
 	}
+
 	for s, n := range count {
 		if n > 0 && !strings.Contains(s, "active") && !strings.Contains(s, "peering") {
 			return fmt.Errorf("rule active-pgs: %d PGs are %s", n, s)
 		}
 	}
-	if lost := i.b.ceph.DataLost(); len(lost) > 0 {
+
+	if lost := i.fixture.ceph.DataLost(); len(lost) > 0 {
 		return fmt.Errorf("rule active-pgs: PGs have lost their data: %v", lost)
 	}
 	return nil
 }
 
-// budgets checks that the PDBs allow at most one of three or two of five mons to be evicted, and
-// do not block eviction when all mons are healthy.
-func (i *invariants) budgets(ctx context.Context) error {
-	var b policyv1.PodDisruptionBudget
-	err := i.b.c.Get(ctx, client.ObjectKey{Namespace: i.b.ns, Name: "rook-ceph-mon-pdb"}, &b)
+// checkMonBudget checks that the mons' PDB allows at most one eviction while there are up to three mons.
+func (i *invariants) checkMonBudget(ctx context.Context) error {
+	var pdb policyv1.PodDisruptionBudget
+	err := i.fixture.client.Get(ctx, client.ObjectKey{Namespace: i.fixture.ns, Name: "rook-ceph-mon-pdb"}, &pdb)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+
 	most := 1
-	if len(i.listed) >= 5 {
+	if len(i.listedMons) >= 5 {
 		most = 2
 	}
-	if got := b.Spec.MaxUnavailable.IntValue(); got > most && len(i.listed) <= 3 {
-		return fmt.Errorf("rule one-mon-disruption: %d of %d mons may be drained at once", got, len(i.listed))
+	if got := pdb.Spec.MaxUnavailable.IntValue(); got > most && len(i.listedMons) <= 3 {
+		return fmt.Errorf("rule one-mon-disruption: %d of %d mons may be drained at once", got, len(i.listedMons))
 	}
 	return nil
 }
 
-// order checks that mons are upgraded before mgrs, and mgrs before OSDs.
-func (i *invariants) order(ctx context.Context) error {
+// checkUpgradeOrder checks that mons are upgraded before mgrs, and mgrs before OSDs.
+func (i *invariants) checkUpgradeOrder(ctx context.Context) error {
 	var list appsv1.DeploymentList
-	if err := i.b.c.List(ctx, &list, client.InNamespace(i.b.ns), client.UnsafeDisableDeepCopy); err != nil {
+	if err := i.fixture.client.List(ctx, &list, client.InNamespace(i.fixture.ns), client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	rank := map[string]int{"rook-ceph-mon": 1, "rook-ceph-mgr": 2, "rook-ceph-osd": 3}
-	oldest, newest := 0, 0
+
+	// The order is broken if a type that comes later has the new image while an earlier one still has the old image.
+	firstOldRank, lastNewRank := 0, 0
 	var oldName, newName string
 	for _, d := range list.Items {
 		r := rank[d.Labels["app"]]
@@ -383,38 +428,42 @@ func (i *invariants) order(ctx context.Context) error {
 		switch d.Spec.Template.Spec.Containers[0].Image {
 		case oldImage:
 			i.ranOldImage[daemon] = !spec.Replacing(d.Annotations)
-			if oldest == 0 || r < oldest {
-				oldest, oldName = r, d.Name
+			if firstOldRank == 0 || r < firstOldRank {
+				firstOldRank, oldName = r, d.Name
 			}
 		case newImage:
-			if r > newest && (d.Labels["app"] != spec.App && !i.evictions || i.ranOldImage[daemon]) {
-				newest, newName = r, d.Name
+			alwaysOrdered := d.Labels["app"] != spec.App && !i.podsMayBeEvicted
+			if r > lastNewRank && (alwaysOrdered || i.ranOldImage[daemon]) {
+				lastNewRank, newName = r, d.Name
 			}
 		}
 	}
-	if oldest > 0 && newest > oldest {
+
+	if firstOldRank > 0 && lastNewRank > firstOldRank {
 		return fmt.Errorf("rule upgrade-order: %s has the new image while %s has the old one", newName, oldName)
 	}
 	return nil
 }
 
-// secrets checks that no key appears outside a Secret.
-func (i *invariants) secrets(ctx context.Context) error {
+// checkKeysInSecrets checks that no key appears outside a Secret.
+func (i *invariants) checkKeysInSecrets(ctx context.Context) error {
 	keys := map[string]string{}
 	for _, name := range []string{"client.admin", "mon.", "mgr.a", "mgr.b", "client.bootstrap-osd", "osd.0"} {
-		if k := i.b.ceph.Key(name); k != "" {
+		if k := i.fixture.ceph.Key(name); k != "" {
 			keys[k] = name
 		}
 	}
+
 	var own corev1.Secret
-	if err := i.b.c.Get(ctx, client.ObjectKey{Namespace: i.b.ns, Name: "rook-ceph-mon"}, &own); err == nil {
+	if err := i.fixture.client.Get(ctx, client.ObjectKey{Namespace: i.fixture.ns, Name: "rook-ceph-mon"}, &own); err == nil {
 		keys[string(own.Data["mon-secret"])] = "mon."
 		keys[string(own.Data["ceph-secret"])] = "client.admin"
 	}
+
 	for _, list := range []client.ObjectList{
 		&appsv1.DeploymentList{}, &appsv1.DaemonSetList{}, &batchv1.JobList{}, &corev1.PodList{}, &corev1.ConfigMapList{}, &corev1.ServiceList{}, &cephv1.CephClusterList{},
 	} {
-		if err := i.b.c.List(ctx, list, client.InNamespace(i.b.ns)); err != nil {
+		if err := i.fixture.client.List(ctx, list, client.InNamespace(i.fixture.ns)); err != nil {
 			return err
 		}
 		err := meta.EachListItem(list, func(o runtime.Object) error {

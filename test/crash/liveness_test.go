@@ -25,69 +25,37 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
-	"github.com/castellan-storage/castellan/internal/testing/statustest"
 )
+
+// These tests check that drains and rollouts end although something else is slow or broken.
 
 // drainLimit is generous: a drain that Ceph can spare takes a few rounds.
 const drainLimit = 20 * time.Minute
 
-func storyOf(t *testing.T, of shape) story {
-	s, err := history{shape: of}.begin(t)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return story{s, t}
-}
-
 // storyInZones creates a healthy cluster with one node in each zone, and these pools.
 func storyInZones(t *testing.T, of shape, change func(*cephv1.ClusterSpec), pools ...cephv1.NamedBlockPoolSpec) story {
 	o := options{nodes: of.Nodes, ownedOnly: true, labels: func(i int) []string { return []string{corev1.LabelTopologyZone, fmt.Sprint("z", i)} }}
-	s := story{newSimulation(t, of, fixtures{}.world(t, o).Data.(*fixture), o, kittest.Epoch()), t}
+	s := story{newSimulation(t, of, newWorld(t, o).Data.(*fixture), o, kittest.Epoch()), t}
 	cl := of.cluster(s.fixture)
 	change(&cl.Spec)
-	s.must(s.c.Create(s.ctx, cl), s.idle())
+	s.must(s.client.Create(s.ctx, cl), s.idle())
 	s.ceph.SetOption("global", "osd_pool_default_pg_num", "16")
 	for i, p := range pools {
-		s.must(s.c.Create(s.ctx, &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: fmt.Sprint("p", i)}, Spec: p}))
+		s.must(s.client.Create(s.ctx, &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: fmt.Sprint("p", i)}, Spec: p}))
 	}
 	s.must(s.idle(), s.wait(settle), s.idle(), s.wait(settle), s.idle(), s.healthy())
 	s.write(0)
 	return s
 }
 
+// replicatedOver returns the spec of a replicated pool with a failure domain.
 func replicatedOver(domain string, size uint) (p cephv1.NamedBlockPoolSpec) {
 	p.FailureDomain, p.Replicated.Size = domain, size
 	return p
 }
 
-// daemonsOn returns the mons and OSDs that have a pod on a node.
-func (s story) daemonsOn(node string) (daemons []string) {
-	var pods corev1.PodList
-	s.must(s.c.List(s.ctx, &pods))
-	for _, p := range pods.Items {
-		if kind := p.Labels["ceph_daemon_type"]; p.Spec.NodeName == node && p.Labels["mon_canary"] == "" && (kind == "mon" || kind == "osd") {
-			daemons = append(daemons, kind+"."+p.Labels["ceph_daemon_id"])
-		}
-	}
-	return daemons
-}
-
-func (s story) osdsOn(node string) []osd {
-	daemons := s.daemonsOn(node)
-	return slices.DeleteFunc(s.osds(), func(o osd) bool { return !slices.Contains(daemons, ceph.OSDName(o.id)) })
-}
-
-func (s story) message(condition string) string {
-	cl, err := s.get(s.ctx)
-	s.must(err)
-	if c := statustest.Find(cl, condition); c != nil {
-		return fmt.Sprintf("%s=%s %s: %s", c.Type, c.Status, c.Reason, c.Message)
-	}
-	return ""
-}
-
-// cephCanSpare makes sure that the drain of a node is safe by Ceph's own account.
-func (s story) cephCanSpare(node string) {
+// expectOkToStop expects Ceph's ok-to-stop to accept the OSDs of a node.
+func (s story) expectOkToStop(node string) {
 	s.t.Helper()
 	var ids []int
 	for _, o := range s.osdsOn(node) {
@@ -98,8 +66,9 @@ func (s story) cephCanSpare(node string) {
 	s.expect(fmt.Sprint("ok-to-stop ", ids), answer.OK, true)
 }
 
-// drains expects a drain to end within drainLimit. If it does not, it says how the next day goes.
-func (s story) drains(node string) {
+// expectDrainEnds drains a node, and expects its mons and OSDs to be gone within drainLimit. If they are not, it logs
+// whether the drain ends within a day. The node stays cordoned.
+func (s story) expectDrainEnds(node string) {
 	s.t.Helper()
 	began := s.operator.Now()
 	until := func(limit, step time.Duration) bool {
@@ -108,15 +77,19 @@ func (s story) drains(node string) {
 		}
 		return len(s.daemonsOn(node)) == 0
 	}
-	if s.must(s.cordon(node, true)); until(2*time.Minute, cephtest.TickLength) || until(drainLimit, 4*time.Minute) {
+
+	s.must(s.drain(node))
+	if until(2*time.Minute, cephtest.TickLength) || until(drainLimit, 4*time.Minute) {
 		s.t.Logf("%s is drained after %v", node, s.operator.Now().Sub(began))
 		return
 	}
+
 	s.t.Errorf("after %v, the drain of %s still waits for %v; PGs %v\n%s", drainLimit, node, s.daemonsOn(node), s.pgStates(), s.message(names.ComponentDisruption))
 	ended := until(2*time.Hour, 10*time.Minute) || until(24*time.Hour, 6*time.Hour)
 	s.t.Logf("after %v: ended %v, with %d of %d OSDs in; PGs %v", s.operator.Now().Sub(began).Round(time.Minute), ended, s.osdsIn(), len(s.osds()), s.pgStates())
 }
 
+// failDisk fails an OSD's disk for good. Unlike killDisk, it does not check that Ceph can survive that.
 func (s story) failDisk(o osd) {
 	s.fault("the disk of osd.%d fails", o.id)
 	s.deadDisks[o.uuid] = true
@@ -125,29 +98,31 @@ func (s story) failDisk(o osd) {
 	s.ceph.WipeOSD(o.id)
 }
 
-// A drain takes a node, whatever the smallest failure domain of any pool is. The portable layout is the one
-// that the guide recommends. Ceph's own pool .mgr has the default rule, and each portable OSD is a CRUSH host.
+// A drain must evict all OSDs of a node, even if some pool has a failure domain that is smaller than a node.
 func TestDrainTakesTheWholeNode(t *testing.T) {
+	// The guide recommends portable OSDs. Each of them is a CRUSH host, which is the failure domain of Ceph's own pool .mgr.
 	data, mgr := replicatedOver("zone", 3), replicatedOver("zone", 3)
 	mgr.Name, mgr.EnableCrushUpdates = ".mgr", new(true)
 	for name, pools := range map[string][]cephv1.NamedBlockPoolSpec{"control with .mgr over zones": {data, mgr}, "portable OSDs in three zones": {data}} {
 		t.Run(name, func(t *testing.T) {
-			s := storyInZones(t, shape{3, "PVCs", ""}, func(c *cephv1.ClusterSpec) { c.Storage.StorageClassDeviceSets[0].Portable = true }, pools...)
+			s := storyInZones(t, shape{Nodes: 3, OSDs: "PVCs"}, func(c *cephv1.ClusterSpec) { c.Storage.StorageClassDeviceSets[0].Portable = true }, pools...)
 			s.expect("OSDs on the node", len(s.osdsOn(s.node(1))), 2)
-			s.cephCanSpare(s.node(1))
-			s.drains(s.node(1))
+			s.expectOkToStop(s.node(1))
+			s.expectDrainEnds(s.node(1))
 		})
 	}
+
 	// drains.md promises that a pool of size 1 does not block a drain. pool-test.yaml has the domain osd.
 	for name, domain := range map[string]string{"control with a scratch pool": "host", "scratch pool over OSDs": "osd"} {
 		t.Run(name, func(t *testing.T) {
-			s := storyInZones(t, shape{3, "raw", ""}, func(*cephv1.ClusterSpec) {}, replicatedOver("host", 3), replicatedOver(domain, 1))
-			s.drains(s.node(1))
+			s := storyInZones(t, shape{Nodes: 3, OSDs: "raw"}, func(*cephv1.ClusterSpec) {}, replicatedOver("host", 3), replicatedOver(domain, 1))
+			s.expectDrainEnds(s.node(1))
 		})
 	}
 }
 
-// waitWithAffinity lets hours pass, and pins a pod that waits for the node of its required pod affinity.
+// waitWithAffinity lets hours pass. Meanwhile, it gives each pod that has no node yet and requires a pod affinity
+// a nodeSelector for the node of its peer, unless the pod tolerates a cordon.
 func (s story) waitWithAffinity(hours int) {
 	toleratesCordon := func(t corev1.Toleration) bool { return t.Key == "" || t.Key == corev1.TaintNodeUnschedulable }
 	for range hours / 5 {
@@ -155,7 +130,8 @@ func (s story) waitWithAffinity(hours int) {
 		for quiet := 0; quiet < 3; quiet++ {
 			busy, err := s.step()
 			var pods, peers corev1.PodList
-			if s.must(err, s.c.List(s.ctx, &pods)); busy {
+			s.must(err, s.client.List(s.ctx, &pods))
+			if busy {
 				quiet = 0
 			}
 			for _, p := range pods.Items {
@@ -163,49 +139,61 @@ func (s story) waitWithAffinity(hours int) {
 				if p.Spec.NodeName != "" || p.Spec.NodeSelector != nil || a == nil || a.PodAffinity == nil || slices.ContainsFunc(p.Spec.Tolerations, toleratesCordon) {
 					continue
 				}
-				s.must(s.c.List(s.ctx, &peers, client.MatchingLabels(a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0].LabelSelector.MatchLabels)))
+				s.must(s.client.List(s.ctx, &peers, client.MatchingLabels(a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0].LabelSelector.MatchLabels)))
 				p.Spec.NodeSelector = map[string]string{corev1.LabelHostname: peers.Items[0].Spec.NodeName}
-				s.must(s.c.Update(s.ctx, &p))
+				s.must(s.client.Update(s.ctx, &p))
 			}
 		}
 	}
 }
 
-// On Friday a node is cordoned, or one of its OSDs is labelled. On Monday a node is drained. No key is ever rotated.
+// The operator regularly checks the keys of encrypted OSDs. On Friday a node is cordoned, or one of its OSDs gets the label
+// do-not-reconcile, which could keep that check from running. On Monday a drain must still end. No key is ever rotated.
 func TestUncheckedKeyBlocksNoDrain(t *testing.T) {
 	for _, c := range []struct {
-		name, friday string
-		drained      int
-	}{{"control", "", 1}, {"the cordoned node", "cordon", 1}, {"another node", "cordon", 2}, {"do-not-reconcile", "label", 2}} {
+		name string
+		// friday is what happens to node 1, and drained is the node that is drained on Monday.
+		friday  string
+		drained int
+	}{
+		{name: "control", drained: 1},
+		{name: "the cordoned node", friday: "cordon", drained: 1},
+		{name: "another node", friday: "cordon", drained: 2},
+		{name: "do-not-reconcile", friday: "label", drained: 2},
+	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := storyOf(t, shape{3, "encrypted PVCs", "size 3"})
+			s := storyOf(t, shape{Nodes: 3, OSDs: "encrypted PVCs", Pool: "size 3"})
 			switch c.friday {
 			case "cordon":
-				s.must(s.cordon(s.node(1), true))
-				delete(s.cordoned, s.node(1)) // nothing is evicted yet
+				s.must(s.drain(s.node(1)))
+				delete(s.draining, s.node(1)) // nothing is evicted yet
 			case "label":
-				s.deployment(fmt.Sprint("osd-", s.osdsOn(s.node(1))[0].id), func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
+				s.editDeployment(fmt.Sprint("osd-", s.osdsOn(s.node(1))[0].id), func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
 			}
 			s.waitWithAffinity(60)
-			s.cephCanSpare(s.node(c.drained))
+			s.expectOkToStop(s.node(c.drained))
 			t.Log(s.message(names.ComponentEncryption))
-			s.drains(s.node(c.drained))
+			s.expectDrainEnds(s.node(c.drained))
 		})
 	}
 }
 
-// Rook creates no budget for the mons unless managePodBudgets is set.
+// As with Rook, the mons get no PodDisruptionBudget unless managePodBudgets is set. So a second drain ends too, although it
+// breaks the quorum.
 func TestNoBudgetsUnlessManaged(t *testing.T) {
-	s := storyInZones(t, shape{3, "raw", ""}, func(c *cephv1.ClusterSpec) { c.DisruptionManagement.ManagePodBudgets = false }, replicatedOver("host", 3))
-	s.drains(s.node(1))
-	s.inv.lost, s.lastFault = true, 1<<30 // the user is shutting all nodes down
-	s.drains(s.node(2))
+	s := storyInZones(t, shape{Nodes: 3, OSDs: "raw"}, func(c *cephv1.ClusterSpec) { c.DisruptionManagement.ManagePodBudgets = false }, replicatedOver("host", 3))
+	s.expectDrainEnds(s.node(1))
+
+	// The user is shutting all nodes down, so every outage from now on counts as their fault.
+	s.inv.quorumMayBeLost, s.lastFault = true, 1<<30
+	s.expectDrainEnds(s.node(2))
 }
 
 // slowMgr answers each command after a delay, which it counts against the caller's deadline instead of sleeping.
 type slowMgr struct {
 	flakyCeph
 	delay time.Duration
+	// spent holds the delays so far, by the deadline against which they count.
 	spent map[time.Time]time.Duration
 }
 
@@ -222,15 +210,15 @@ func (m slowMgr) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) 
 func TestSlowMgrDoesNotEndDrains(t *testing.T) {
 	for name, delay := range map[string]time.Duration{"control": 500 * time.Millisecond, "1.1s for each command": 1100 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
-			s := storyOf(t, shape{3, "raw", "size 3"})
-			slow := slowMgr{flakyCeph{s: s.simulation}, delay, map[time.Time]time.Duration{}}
+			s := storyOf(t, shape{Nodes: 3, OSDs: "raw", Pool: "size 3"})
+			slow := slowMgr{flakyCeph: flakyCeph{s: s.simulation}, delay: delay, spent: map[time.Time]time.Duration{}}
 			slow.Cluster.Cluster, slow.T = s.ceph, t
 			s.connect = func() ceph.Commander { return slow }
 			s.operator.Restart()
-			s.drains(s.node(1))
-			s.must(s.cordon(s.node(1), false), s.wait(15*time.Minute), s.idle())
-			s.cephCanSpare(s.node(2))
-			s.drains(s.node(2))
+			s.expectDrainEnds(s.node(1))
+			s.must(s.uncordon(s.node(1)), s.wait(15*time.Minute), s.idle())
+			s.expectOkToStop(s.node(2))
+			s.expectDrainEnds(s.node(2))
 		})
 	}
 }
@@ -239,28 +227,30 @@ func TestSlowMgrDoesNotEndDrains(t *testing.T) {
 func TestDrainSurvivesOneAPIError(t *testing.T) {
 	for name, failures := range map[string]int{"control": 0, "one failed read": 1} {
 		t.Run(name, func(t *testing.T) {
-			s := storyOf(t, shape{3, "raw", "size 3"})
+			s := storyOf(t, shape{Nodes: 3, OSDs: "raw", Pool: "size 3"})
 			s.failDisk(s.osdsOn(s.node(3))[0])
 			s.must(s.wait(2*time.Hour), s.idle(), s.annotate(s.ctx, names.NodeMaintenanceAnnotation, s.node(1)), s.idle())
-			s.cephCanSpare(s.node(1))
+			s.expectOkToStop(s.node(1))
 			s.store.Fail(func(verb, kind string, key types.NamespacedName) error {
-				if s.operating && failures > 0 && verb == "get" && kind == "PodDisruptionBudget" && key.Name == budget.OSDPDB && s.lastEviction > 0 && readsLive() {
+				readsPDB := s.operating && verb == "get" && kind == "PodDisruptionBudget" && key.Name == budget.OSDPDB
+				if readsPDB && failures > 0 && s.lastEviction > 0 && readsLive() {
 					failures--
 					return apierrors.NewInternalError(errors.New("etcdserver: leader changed"))
 				}
 				return nil
 			})
-			s.drains(s.node(1))
+			s.expectDrainEnds(s.node(1))
 			s.expect("failures that were not injected", failures, 0)
 		})
 	}
 }
 
-// An OSD has run the new version for an hour, as have others, when its disk or its node fails. Ceph recovers.
+// An OSD has run the new version for an hour, as have others, when its disk or its node fails. Ceph recovers, and
+// the upgrade must then reach all other OSDs.
 func TestRolloutOutlivesAnUnrelatedFailure(t *testing.T) {
 	for _, failure := range []string{"control", "disk", "node"} {
 		t.Run(failure, func(t *testing.T) {
-			s := storyOf(t, shape{5, "raw", "size 3"})
+			s := storyOf(t, shape{Nodes: 5, OSDs: "raw", Pool: "size 3"})
 			running := func(image string) []osd {
 				return slices.DeleteFunc(s.osds(), func(o osd) bool {
 					return o.Spec.Template.Spec.Containers[0].Image != image || o.Status.ReadyReplicas == 0
@@ -274,14 +264,21 @@ func TestRolloutOutlivesAnUnrelatedFailure(t *testing.T) {
 			// The pause stands for the hours that a large cluster takes.
 			s.must(s.annotate(s.ctx, names.PauseRolloutAnnotation, "true"), s.wait(time.Hour), s.idle())
 			switch updated := running(newImage)[0]; failure {
-			case "control": // it has not had its turn
+			case "control": // an OSD that the upgrade has not reached yet
 				s.failDisk(running(oldImage)[0])
 			case "disk":
 				s.failDisk(updated)
 			case "node":
-				s.power(spec.HostOf(updated.Deployment), false)
+				s.powerOff(spec.HostOf(updated.Deployment))
 			}
-			s.must(s.idle(), s.annotate(s.ctx, names.PauseRolloutAnnotation, ""), s.wait(time.Hour), s.idle(), s.wait(23*time.Hour), s.idle())
+			s.must(
+				s.idle(),
+				s.annotate(s.ctx, names.PauseRolloutAnnotation, ""),
+				s.wait(time.Hour),
+				s.idle(),
+				s.wait(23*time.Hour),
+				s.idle(),
+			)
 			if old := running(oldImage); len(old) > 0 {
 				t.Errorf("a day later, %d OSDs run the new version and %d the old; PGs %v\n%s", len(running(newImage)), len(old), s.pgStates(), s.message(names.ComponentOSD))
 			}
@@ -289,28 +286,29 @@ func TestRolloutOutlivesAnUnrelatedFailure(t *testing.T) {
 	}
 }
 
-// Each drain evicts the operator too, which is away for two minutes.
+// All nodes are drained in turn. Each drain evicts the operator too, which is away for two minutes. No data may become unavailable.
 func TestNodeUpgradeEvictsTheOperator(t *testing.T) {
 	for _, layout := range []string{"raw", "encrypted PVCs"} {
 		t.Run(layout, func(t *testing.T) {
-			s := storyOf(t, shape{3, layout, "filesystem"})
+			s := storyOf(t, shape{Nodes: 3, OSDs: layout, Pool: "filesystem"})
 			for _, node := range s.nodes() {
-				s.must(s.cordon(node, true))
+				s.must(s.drain(node))
 				for range 2 * time.Minute / cephtest.TickLength {
 					s.operator.Advance(cephtest.TickLength)
 					_, evictErr := s.sim.Evict(s.ctx, node)
 					_, err := s.fixture.step(s.ctx)
-					s.must(evictErr, err, s.inv.flush(), s.available(false))
+					s.must(evictErr, err, s.inv.flush(), s.checkAvailability(false))
 				}
 				s.operator.Restart()
-				s.drains(node)
+				s.expectDrainEnds(node)
 				s.write(0)
-				s.must(s.cordon(node, false))
+				s.must(s.uncordon(node))
 			}
 			s.must(s.converge())
 		})
 	}
 }
 
-// readsLive tells the budget's read of the API server from those of the cache, which share one store here.
+// readsLive reports whether the current request is the disruption budget's read of the API server. Only the call stack
+// tells it from a read of the cache, because both use one store here.
 func readsLive() bool { return strings.Contains(string(debug.Stack()), "budget.Budget.Evictions") }

@@ -14,7 +14,7 @@ import (
 
 // annotateOSDPods sets the only annotation of the OSDs' pods, or with "" removes it.
 func (s story) annotateOSDPods(key string) {
-	s.must(s.change("annotate the OSDs with "+key, func(c *cephv1.ClusterSpec) {
+	s.must(s.changeSpec("annotate the OSDs with "+key, func(c *cephv1.ClusterSpec) {
 		c.Annotations = nil
 		if key != "" {
 			c.Annotations = cephv1.AnnotationsSpec{"osd": {key: "true"}}
@@ -22,9 +22,10 @@ func (s story) annotateOSDPods(key string) {
 	}))
 }
 
-// An OSD fails for a reason that passes, but has got a bad spec by then. Its disk is intact, so nobody may be told to pull it.
+// An OSD crashes for a temporary reason, and gets a broken pod template while it is down. Its disk is intact, so a request
+// to replace it must not tell anybody to pull that disk.
 func TestBadSpecMakesNoOSDDead(t *testing.T) {
-	s := storyOf(t, shape{3, "raw, one disk", "size 3"})
+	s := storyOf(t, shape{Nodes: 3, OSDs: "raw, one disk", Pool: "size 3"})
 	s.sim.ReportContainers()
 	failing := s.osds()[0]
 	s.fault("osd.%d crashes", failing.id)
@@ -36,11 +37,11 @@ func TestBadSpecMakesNoOSDDead(t *testing.T) {
 	s.sim.Break(failing.uuid, false)
 	s.runMinutes(11)
 	s.expect("running OSDs", len(s.ceph.RunningOSDs()), 2)
-	s.says(names.ComponentOSD, "reverting the spec ends this")
+	s.expectMessage(names.ComponentOSD, "reverting the spec ends this")
 
 	request := s.osds()[0].DeepCopy()
 	request.Annotations[names.ReplaceAnnotation] = spec.Confirmation(failing.id)
-	s.must(s.c.Update(s.ctx, request))
+	s.must(s.client.Update(s.ctx, request))
 	s.runMinutes(7)
 	s.expect("the offer to pull the disk", s.osds()[0].Annotations[names.ReadyForSwapAnnotation], "")
 	if status := s.statusOf(subjectReplacements); !strings.Contains(status, "no OSD has worked yet") {
@@ -53,9 +54,10 @@ func TestBadSpecMakesNoOSDDead(t *testing.T) {
 	s.expect("running OSDs after the revert", len(s.ceph.RunningOSDs()), 3)
 }
 
-// The revert restores the pod template that the disruption budget has recorded with its grant.
+// The disruption budget records its permission for a restart together with the daemon's pod template. A revert restores that
+// template, which must not make the restart look as if it were still to come.
 func TestRevertEndsTheGrantOfItsRestart(t *testing.T) {
-	s := storyOf(t, shape{3, "raw, one disk", "size 3"})
+	s := storyOf(t, shape{Nodes: 3, OSDs: "raw, one disk", Pool: "size 3"})
 	edited := func() (count int) {
 		for _, o := range s.osds() {
 			if o.Spec.Template.Annotations[editAnnotation] != "" {
@@ -77,6 +79,7 @@ func TestRevertEndsTheGrantOfItsRestart(t *testing.T) {
 	heldByOwnGrant := func(wait string) bool {
 		return strings.Contains(wait, budget.ReasonHeld) && strings.Contains(wait, "is about to stop")
 	}
+
 	if i := slices.IndexFunc(waits, heldByOwnGrant); i >= 0 {
 		t.Errorf("the revert has waited with %q, want no wait for a restart that is over", waits[i])
 	}

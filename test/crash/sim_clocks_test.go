@@ -9,6 +9,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file times the tasks of expectProgress.
+
 // drainStartAllowance is how long a drain may wait for OSDs that start slowly: for those that are starting
 // already, and for those of one more step of a rollout.
 const drainStartAllowance = 2*slowStart + slowStart/2
@@ -16,7 +18,7 @@ const drainStartAllowance = 2*slowStart + slowStart/2
 // taskClock measures how long one task has waited without advancing.
 type taskClock struct {
 	task
-	// waited excludes excused, the time in which the task had to wait for slow starts.
+	// waited counts towards the task's limit. excused is the time spent waiting for slow starts of OSDs, which does not.
 	waited, excused time.Duration
 }
 
@@ -44,7 +46,7 @@ func (t task) queue() string {
 	return t.what
 }
 
-// subject returns whose status must explain a wait of the task. See statusOf.
+// subject returns the part of the status that must explain a stall of the task. See statusOf.
 func (t task) subject() string {
 	switch t.rule() {
 	case "drain-ends":
@@ -70,8 +72,8 @@ func (c *taskClocks) update(now time.Time, tasks []task, starting bool) *taskClo
 			continue
 		}
 
-		// A drain that a rollout starves is possible only between two of its steps, which no survey may see.
-		// That the drain has advanced shows that it was possible.
+		// The task has advanced. A drain that a rollout starves is possible only between two steps of that rollout, and
+		// every survey may miss those moments. That it has advanced shows that it was possible, so it fails if it was late.
 		if clock.isDrain() && clock.waited > clock.limit {
 			return &clock
 		}
@@ -93,18 +95,20 @@ func (c *taskClocks) update(now time.Time, tasks []task, starting bool) *taskClo
 	return nil
 }
 
-// after returns the clock after some time, at whose beginning and end OSDs may have been starting.
+// after returns the clock d later. starting and startingAtEnd say whether an OSD was in a slow start at the beginning and the end of d.
 func (c taskClock) after(d time.Duration, starting, startingAtEnd bool) taskClock {
 	// The mons' count and placement do not depend on OSDs.
 	awaitsStart := starting && c.rule() != "mons-converge"
 	allowanceSpent := c.isDrain() && c.excused >= drainStartAllowance
 	betweenSteps := startingAtEnd || d < time.Minute
+
+	// The first case that applies decides. If none does, the task is impossible only for a moment, and its clock stands still.
 	switch {
 	case awaitsStart && !allowanceSpent:
 		c.excused += d
 	case awaitsStart || c.possible():
 		c.waited += d
-	case !betweenSteps: // the task is held by something that lasts
+	case !betweenSteps: // something lasting makes the task impossible, so its clock starts again
 		return taskClock{task: c.task}
 	}
 	return c

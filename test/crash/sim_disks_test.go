@@ -47,12 +47,13 @@ func (h history) sometimesRealDisks(seed int) history {
 	return h
 }
 
-// newDisk is what is wrong with a disk from the shelf.
+// newDisk is a spare disk. change makes it differ from a blank disk of the old size.
 type newDisk struct {
 	name   string
 	change func(*sim.Disk)
 }
 
+// shelf holds the spare disks that the user inserts, one after another.
 var shelf = []newDisk{
 	{"a used disk", func(d *sim.Disk) { d.PartTable = "gpt" }},
 	{"a slightly smaller disk", func(d *sim.Disk) { d.Size = d.Size / 100 * 96 }},
@@ -88,8 +89,8 @@ func (s shape) busOf(node int) sim.Bus {
 }
 
 // plugFirst puts one of a new cluster's disks into a node. The nodes were bought at different times.
-func (s shape) plugFirst(b *fixture, node int, name string) {
-	d := b.sim.AddDisk(b.node(node), name)
+func (s shape) plugFirst(f *fixture, node int, name string) {
+	d := f.sim.AddDisk(f.node(node), name)
 	d.Attach(s.busOf(node), d.Port)
 	if s.has(realDisks) {
 		d.Size = d.Size / 100 * among[uint64](node, 100, 104, 97)
@@ -166,7 +167,7 @@ var (
 
 // followDiskAdvice does what the status says about each swapped disk.
 func (s *simulation) followDiskAdvice() error {
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		return client.IgnoreNotFound(err)
 	}
@@ -176,7 +177,7 @@ func (s *simulation) followDiskAdvice() error {
 		disks := s.sim.Disks(node)
 		i := slices.IndexFunc(disks, func(d *sim.Disk) bool { return d.Port == s.swaps.ports[o.id] })
 		text := adviceFor(cl, o.id)
-		if i < 0 || !s.pulled[o.uuid] || s.dead[node] {
+		if i < 0 || !s.pulledDisks[o.uuid] || s.deadNodes[node] {
 			continue
 		}
 
@@ -191,7 +192,7 @@ func (s *simulation) followDiskAdvice() error {
 		}
 
 		s.swaps.followed[o.id] = text
-		err = errors.Join(err, s.follow(text, o, node, disks[i]))
+		err = errors.Join(err, s.followAdviceText(text, o, node, disks[i]))
 	}
 	return err
 }
@@ -212,7 +213,8 @@ func adviceFor(cl *cephv1.CephCluster, id int) string {
 	return ""
 }
 
-func (s *simulation) follow(text string, o osd, node string, disk *sim.Disk) error {
+// followAdviceText does what text says about the new disk of an OSD: it wipes that disk, exchanges it, or names it in the request.
+func (s *simulation) followAdviceText(text string, o osd, node string, disk *sim.Disk) error {
 	unused := disk.OSD == nil && len(disk.Volumes) == 0
 
 	if m := wipeAdvice.FindStringSubmatch(text); m != nil {
@@ -242,14 +244,14 @@ func (s *simulation) follow(text string, o osd, node string, disk *sim.Disk) err
 			return nil
 		}
 		job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: spec.MakeName(o.id)}}
-		return client.IgnoreNotFound(s.c.Delete(s.ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground)))
+		return client.IgnoreNotFound(s.client.Delete(s.ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground)))
 	}
 
 	if m := namingAdvice.FindStringSubmatch(text); m != nil && spec.Replacing(o.Annotations) {
 		s.logf("name %s for osd.%d, as advised", m[1], o.id)
 		d := o.DeepCopy()
 		d.Annotations[names.ReplaceWithAnnotation] = m[1]
-		return s.c.Update(s.ctx, d)
+		return s.client.Update(s.ctx, d)
 	}
 
 	// The new disk has another path than the old one had, so the status asks whether it is meant.
@@ -258,7 +260,7 @@ func (s *simulation) follow(text string, o osd, node string, disk *sim.Disk) err
 		o.Deployment = o.DeepCopy()
 		o.Annotations[names.ReplaceWithAnnotation] = disk.Links[0]
 		if spec.Replacing(o.Annotations) {
-			return s.c.Update(s.ctx, o.Deployment)
+			return s.client.Update(s.ctx, o.Deployment)
 		}
 		return s.request(o, spec.Replace)
 	}
@@ -268,6 +270,7 @@ func (s *simulation) follow(text string, o osd, node string, disk *sim.Disk) err
 // Whatever disk comes from the shelf, following the status restores all copies.
 func TestRealDisksAreReplaced(t *testing.T) {
 	testlevel.Slow(t)
+	// These are picks for the event "dead disk". See chooseFailure.
 	const damaged, unreadable = 1, 8
 	for _, osds := range []string{
 		"raw, one disk, well filled, swap is the request",
@@ -277,11 +280,19 @@ func TestRealDisksAreReplaced(t *testing.T) {
 	} {
 		for first, disk := range shelf {
 			t.Run(osds+"/"+disk.name, func(t *testing.T) {
-				h := history{shape{3, osds + ", " + realDisks, "size 3"}, 0, uint64(first), []event{
-					{"dead disk", unreadable, 2}, {"power off", 0, 2}, {"boot", 0, 2}, {"expect progress", 0, 0},
-				}}
+				// Order also selects the first disk from the shelf.
+				h := history{
+					shape: shape{Nodes: 3, OSDs: osds + ", " + realDisks, Pool: "size 3"},
+					Order: uint64(first),
+					Events: []event{
+						{Kind: "dead disk", Pick: unreadable, Rounds: 2},
+						{Kind: "power off", Rounds: 2},
+						{Kind: "boot", Rounds: 2},
+						{Kind: "expect progress"},
+					},
+				}
 				if first == 0 {
-					h.Events = append(h.Events, event{"replace", 0, 8}, event{"dead disk", damaged, 2})
+					h.Events = append(h.Events, event{Kind: "replace", Rounds: 8}, event{Kind: "dead disk", Pick: damaged, Rounds: 2})
 				}
 				if log, err := h.play(t); err != nil {
 					t.Errorf("%v\n%s", err, log)

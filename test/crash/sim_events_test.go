@@ -30,10 +30,13 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
+// This file has the events of a history: what users do, and what goes wrong.
+
 // editAnnotation is a harmless change to a pod template.
 const editAnnotation = "example.com/edit"
 
-// eventKinds are the events of a history. One that does not apply to the cluster's state does nothing.
+// eventKinds are the events from which random histories draw. One that does not apply to the cluster's state does nothing.
+// Adding, removing or renaming one changes the history of every seed.
 var eventKinds = map[string]func(s *simulation, pick int) error{
 	// What users do.
 	"edit": func(s *simulation, pick int) error {
@@ -43,33 +46,34 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 	"break":  func(s *simulation, pick int) error { return s.annotatePods(pick, sim.BrokenAnnotation, "true") },
 	"revert": (*simulation).revert,
 	"upgrade": func(s *simulation, _ int) error {
-		return s.change("upgrade Ceph", func(c *cephv1.ClusterSpec) { c.CephVersion.Image = newImage })
+		return s.changeSpec("upgrade Ceph", func(c *cephv1.ClusterSpec) { c.CephVersion.Image = newImage })
 	},
 	"mon count": func(s *simulation, pick int) error {
-		count := min(among(pick, 3, 5), (len(s.nodes())-1)|1)
-		return s.change(fmt.Sprint(count, " mons"), func(c *cephv1.ClusterSpec) { c.Mon.Count = count })
+		mostMons := (len(s.nodes()) - 1) | 1 // the largest odd number that fits on the nodes
+		count := min(among(pick, 3, 5), mostMons)
+		return s.changeSpec(fmt.Sprint(count, " mons"), func(c *cephv1.ClusterSpec) { c.Mon.Count = count })
 	},
 	"mon volumes": (*simulation).editMonVolumes,
 	"network":     (*simulation).switchNetwork,
 	"rotate cephx keys": func(s *simulation, _ int) error {
-		return s.change("rotate the cephx keys", func(c *cephv1.ClusterSpec) {
+		return s.changeSpec("rotate the cephx keys", func(c *cephv1.ClusterSpec) {
 			c.Security.CephX.Daemon = cephv1.CephxConfig{KeyRotationPolicy: "KeyGeneration", KeyGeneration: max(c.Security.CephX.Daemon.KeyGeneration, 1) + 1}
 		})
 	},
 	"rotate LUKS keys": func(s *simulation, _ int) error {
-		return s.change("rotate LUKS keys daily", func(c *cephv1.ClusterSpec) {
+		return s.changeSpec("rotate LUKS keys daily", func(c *cephv1.ClusterSpec) {
 			c.Security.KeyRotation = cephv1.KeyRotationSpec{Enabled: true, Schedule: "@daily"}
 		})
 	},
 	"remove failed OSDs": func(s *simulation, _ int) error {
-		return s.change("remove failed OSDs automatically", func(c *cephv1.ClusterSpec) { c.RemoveOSDsIfOutAndSafeToRemove = true })
+		return s.changeSpec("remove failed OSDs automatically", func(c *cephv1.ClusterSpec) { c.RemoveOSDsIfOutAndSafeToRemove = true })
 	},
 	"schedule backups": (*simulation).scheduleBackups,
 	"confirm cleanup": func(s *simulation, _ int) error {
-		return s.change("confirm the cleanup", func(c *cephv1.ClusterSpec) { c.CleanupPolicy.Confirmation = "yes-really-destroy-data" })
+		return s.changeSpec("confirm the cleanup", func(c *cephv1.ClusterSpec) { c.CleanupPolicy.Confirmation = "yes-really-destroy-data" })
 	},
-	"drain":         func(s *simulation, pick int) error { return s.cordon(among(pick, s.nodes()...), true) },
-	"uncordon":      func(s *simulation, pick int) error { return s.cordon(among(pick, sorted(s.unschedulable)...), false) },
+	"drain":         func(s *simulation, pick int) error { return s.drain(among(pick, s.nodes()...)) },
+	"uncordon":      func(s *simulation, pick int) error { return s.uncordon(among(pick, sorted(s.unschedulable)...)) },
 	"cordon":        (*simulation).cordonOnly,
 	"mon placement": func(s *simulation, pick int) error { return s.keepMonsOff(among(pick, s.nodes()...)) },
 	"replace":       func(s *simulation, pick int) error { return s.request(among(pick, s.osds()...), spec.Replace) },
@@ -94,7 +98,7 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 	"write":      (*simulation).grow,
 	"leave":      (*simulation).leave,
 	"wrong disk": (*simulation).pullWrongDisk,
-	"put back":   func(*simulation, int) error { return nil }, // see noticesWrongDisk
+	"put back":   func(*simulation, int) error { return nil }, // happen does the work: see noticesWrongDisk
 	"wait": func(s *simulation, pick int) error {
 		d := among(pick, 2*time.Minute, 15*time.Minute, 15*time.Minute, 100*time.Minute, 100*time.Minute, 50*time.Hour)
 		s.logf("wait %v", d)
@@ -115,28 +119,28 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 	},
 	"API errors": func(s *simulation, pick int) error {
 		s.logf("API errors for %d rounds", 1+pick%10)
-		s.apiErrors = s.round + 1 + pick%10
+		s.apiErrorsUntil = s.round + 1 + pick%10
 		return nil
 	},
 	"Ceph errors": func(s *simulation, pick int) error {
 		s.logf("Ceph errors for %d rounds", 1+pick%10)
-		s.cephErrors = s.round + 1 + pick%10
+		s.cephErrorsUntil = s.round + 1 + pick%10
 		return nil
 	},
-	"power off":    func(s *simulation, pick int) error { s.power(among(pick, s.nodes()...), false); return nil },
-	"boot":         func(s *simulation, pick int) error { s.power(among(pick, sorted(s.dead)...), true); return nil },
-	"restore etcd": (*simulation).restore,
+	"power off":    func(s *simulation, pick int) error { s.powerOff(among(pick, s.nodes()...)); return nil },
+	"boot":         func(s *simulation, pick int) error { s.boot(among(pick, sorted(s.deadNodes)...)); return nil },
+	"restore etcd": (*simulation).restoreEtcd,
 	"dead disk":    (*simulation).killDisk,
 	"evict":        (*simulation).evict,
 	"dead mon":     (*simulation).killMon,
-	"slow down":    func(s *simulation, pick int) error { return s.flags("osd set", among(pick, "noup", "norecover")) },
-	"speed up":     func(s *simulation, _ int) error { return s.flags("osd unset", "noup", "norecover") },
+	"slow down":    func(s *simulation, pick int) error { return s.changeFlags("osd set", among(pick, "noup", "norecover")) },
+	"speed up":     func(s *simulation, _ int) error { return s.changeFlags("osd unset", "noup", "norecover") },
 	"slow mgr":     (*simulation).delayMgr,
 	"slow starts":  (*simulation).delayStarts,
 	"unclean pool": (*simulation).addWidePool,
 }
 
-// livenessKinds are the events that a history has only in fixed places.
+// livenessKinds are the events that are never drawn at random from eventKinds. A history has them only in fixed places.
 var livenessKinds = map[string]func(s *simulation, pick int) error{
 	"container statuses": func(s *simulation, _ int) error { s.sim.ReportContainers(); return nil },
 	"expect progress":    (*simulation).expectProgress,
@@ -161,9 +165,10 @@ func among[T any](pick int, values ...T) (selected T) {
 
 func sorted(set map[string]bool) []string { return slices.Sorted(maps.Keys(set)) }
 
+// nodes returns the names of the nodes that can run daemons.
 func (s *simulation) nodes() (names []string) {
 	var list corev1.NodeList
-	if err := s.c.List(s.ctx, &list); err != nil {
+	if err := s.client.List(s.ctx, &list); err != nil {
 		s.t.Fatal(err)
 	}
 	for _, n := range list.Items {
@@ -172,24 +177,27 @@ func (s *simulation) nodes() (names []string) {
 	return withoutAppNodes(names)
 }
 
-// fault logs something that may cause an outage by itself.
+// fault logs something that may cause an outage by itself, and so excuses one for graceRounds.
 func (s *simulation) fault(format string, args ...any) {
 	s.logf(format, args...)
-	s.lastFault, s.inv.lost = s.round, true
+	s.lastFault, s.inv.quorumMayBeLost = s.round, true
 }
 
-func (s *simulation) change(what string, change func(*cephv1.ClusterSpec)) error {
-	return s.edit(s.ctx, func(cl *cephv1.CephCluster) {
+// changeSpec edits the spec of the CephCluster, and logs what if that changes anything.
+func (s *simulation) changeSpec(what string, change func(*cephv1.ClusterSpec)) error {
+	return s.editCluster(s.ctx, func(cl *cephv1.CephCluster) {
 		before := cl.Spec.DeepCopy()
-		if change(&cl.Spec); !reflect.DeepEqual(before, &cl.Spec) {
+		change(&cl.Spec)
+		if !reflect.DeepEqual(before, &cl.Spec) {
 			s.logf("%s", what)
 		}
 	})
 }
 
+// annotatePods sets an annotation on the pods of the type of daemon that pick selects, which causes a rollout.
 func (s *simulation) annotatePods(pick int, key, value string) error {
 	kind := among[cephv1.KeyType](pick, "osd", "osd", "mon", "mgr")
-	return s.change(fmt.Sprintf("set %s=%s on %s pods", key, value, kind), func(c *cephv1.ClusterSpec) {
+	return s.changeSpec(fmt.Sprintf("set %s=%s on %s pods", key, value, kind), func(c *cephv1.ClusterSpec) {
 		if c.Annotations == nil {
 			c.Annotations = cephv1.AnnotationsSpec{}
 		}
@@ -198,7 +206,7 @@ func (s *simulation) annotatePods(pick int, key, value string) error {
 }
 
 func (s *simulation) revert(int) error {
-	return s.change("revert any broken edit and the cleanup confirmation", func(c *cephv1.ClusterSpec) {
+	return s.changeSpec("revert any broken edit and the cleanup confirmation", func(c *cephv1.ClusterSpec) {
 		c.CleanupPolicy.Confirmation = ""
 		for _, annotations := range c.Annotations {
 			delete(annotations, sim.BrokenAnnotation)
@@ -206,70 +214,90 @@ func (s *simulation) revert(int) error {
 	})
 }
 
-// cordon starts or ends a drain. Every round evicts what the PodDisruptionBudgets allow.
-func (s *simulation) cordon(node string, on bool) error {
+// drain cordons a node. From then on, every round evicts what the PodDisruptionBudgets allow. "" is no node.
+func (s *simulation) drain(node string) error {
 	if node == "" {
 		return nil
 	}
-	s.logf("%s %s", map[bool]string{true: "drain", false: "uncordon"}[on], node)
-	if delete(s.cordoned, node); on {
-		s.cordoned[node] = true
-	}
-	return s.setUnschedulable(node, on)
+	s.logf("drain %s", node)
+	s.draining[node] = true
+	return s.setUnschedulable(node, true)
 }
 
+// uncordon ends the cordon of a node, and its drain if it has one. "" is no node.
+func (s *simulation) uncordon(node string) error {
+	if node == "" {
+		return nil
+	}
+	s.logf("uncordon %s", node)
+	delete(s.draining, node)
+	return s.setUnschedulable(node, false)
+}
+
+// setUnschedulable cordons or uncordons a node. Unlike drain, it evicts nothing.
 func (s *simulation) setUnschedulable(node string, on bool) error {
 	delete(s.unschedulable, node)
 	if on {
 		s.unschedulable[node] = true
 	}
 	patch := fmt.Appendf(nil, `{"spec":{"unschedulable":%t}}`, on)
-	return s.c.Patch(s.ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}, client.RawPatch(types.MergePatchType, patch))
+	return s.client.Patch(s.ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}, client.RawPatch(types.MergePatchType, patch))
 }
 
-// stop asks for a stop. Most are withdrawn after some rounds, often in the middle, so that the other events keep their effect.
+// stop asks for a stop of the cluster. In four of five cases the user starts it again after some rounds, often in the middle of the
+// stop, so that the later events still meet a running cluster.
 func (s *simulation) stop(pick int) error {
 	value := among(pick, downtime.Stop, downtime.Stop, downtime.Stop, downtime.Force)
 	s.logf("stop the cluster (%s)", value)
-	if s.startAt = 0; pick%5 > 0 {
+	s.startAt = 0
+	if pick%5 > 0 {
 		s.startAt = s.round + 1 + pick/3
 	}
 	return s.annotate(s.ctx, names.StopAnnotation, value)
 }
 
 func (s *simulation) start() error {
-	if cl, err := s.get(s.ctx); err != nil || !downtime.Requested(cl) {
+	if cl, err := s.getCluster(s.ctx); err != nil || !downtime.Requested(cl) {
 		return client.IgnoreNotFound(err)
 	}
 	s.logf("start the cluster")
 	return s.annotate(s.ctx, names.StopAnnotation, "")
 }
 
-func (s *simulation) power(node string, on bool) {
-	switch {
-	case node == "":
-	case on:
-		s.logf("boot %s", node)
-		delete(s.dead, node)
-		s.renameDisks(node)
-		if s.sim.RunsWithoutKubelet(node) {
-			s.fault("  its kubelet ends the daemons whose pods were deleted meanwhile")
-		}
-		if s.apps != nil {
-			s.apps.SetFault(node, apptest.None)
-			s.apps.Register(node)
-			if err := s.sim.Register(s.ctx, node, s.apps.Machine(node).Zone); err != nil {
-				s.t.Fatal(err)
-			}
-		}
-		s.sim.Revive(node)
-	default:
-		s.fault("power off %s", node)
-		s.dead[node] = true
-		s.sim.Kill(node)
+// powerOff kills a node. "" is no node.
+func (s *simulation) powerOff(node string) {
+	if node == "" {
+		return
 	}
+	s.fault("power off %s", node)
+	s.deadNodes[node] = true
+	s.sim.Kill(node)
 }
 
+// boot brings a dead node back. "" is no node.
+func (s *simulation) boot(node string) {
+	if node == "" {
+		return
+	}
+	s.logf("boot %s", node)
+	delete(s.deadNodes, node)
+	s.renameDisks(node)
+	if s.sim.RunsWithoutKubelet(node) {
+		s.fault("  its kubelet ends the daemons whose pods were deleted meanwhile")
+	}
+
+	if s.apps != nil {
+		s.apps.SetFault(node, apptest.None)
+		s.apps.Register(node)
+		if err := s.sim.Register(s.ctx, node, s.apps.Machine(node).Zone); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	s.sim.Revive(node)
+}
+
+// request asks for the replacement or removal of an OSD, unless it has a request already. If the replacement of a working disk
+// waits for the user's consent, it gives that instead.
 func (s *simulation) request(o osd, op spec.Operation) error {
 	if o.Deployment != nil && op == spec.Replace && !s.lostDisk(o) && s.awaitsConsent(o) {
 		return s.consent(o)
@@ -277,18 +305,19 @@ func (s *simulation) request(o osd, op spec.Operation) error {
 	if o.Deployment == nil || o.Annotations[names.ReplaceAnnotation]+o.Annotations[names.RemoveAnnotation]+o.Annotations[names.ReplaceRefusedAnnotation] != "" || spec.Replacing(o.Annotations) {
 		return nil
 	}
+
 	s.logf("%s osd.%d", op.Verb(), o.id)
 	d := o.DeepCopy()
 	d.Annotations[op.Annotation()] = s.confirmation(o, op)
 	if op == spec.Replace && o.uuid == s.swaps.damaged {
 		s.logf("  on its own disk")
 		d.Annotations[names.ReplaceWithAnnotation] = spec.SameDisk
-		s.inv.rebuilt = o.uuid
+		s.inv.rebuiltUUID = o.uuid
 	}
-	return s.c.Update(s.ctx, d)
+	return s.client.Update(s.ctx, d)
 }
 
-// remove leaves small clusters alone, so that a failed disk always has somewhere to recover to.
+// remove requests the removal of an OSD, one at a time. It leaves small clusters alone, so that a failed disk always has somewhere to recover to.
 func (s *simulation) remove(pick int) error {
 	leaving := slices.ContainsFunc(s.osds(), func(o osd) bool { return o.Annotations[names.RemoveAnnotation] != "" })
 	fewest := 8
@@ -301,6 +330,7 @@ func (s *simulation) remove(pick int) error {
 	return s.request(among(pick, s.osds()...), spec.Remove)
 }
 
+// cancellable returns the OSDs that have a request to replace or remove them, other than an automatic removal.
 func (s *simulation) cancellable() []osd {
 	return slices.DeleteFunc(s.osds(), func(o osd) bool {
 		return o.Annotations[names.ReplaceAnnotation]+o.Annotations[names.RemoveAnnotation] == "" || spec.Remove.Automatic(o.Deployment)
@@ -316,11 +346,12 @@ func (s *simulation) cancel(o osd) error {
 	d := o.DeepCopy()
 	delete(d.Annotations, names.ReplaceAnnotation)
 	delete(d.Annotations, names.RemoveAnnotation)
-	return s.c.Update(s.ctx, d)
+	return s.client.Update(s.ctx, d)
 }
 
-// withdraw cancels all requests but the accepted ones that need no room.
-func (s *simulation) withdraw() (err error) {
+// cancelBlockedRequests cancels the requests that may lack room for a drain, and those that the operator has refused. The replacement of a
+// lost disk, or one that may run with one copy fewer, needs no room and must end by itself.
+func (s *simulation) cancelBlockedRequests() (err error) {
 	for _, o := range s.cancellable() {
 		needsNoRoom := s.lostDisk(o) || o.mayLoseACopy()
 		if !needsNoRoom || o.Annotations[names.ReplaceRefusedAnnotation] != "" {
@@ -338,7 +369,7 @@ func (s *simulation) replaceDeadDisk() error {
 			continue
 		}
 		// An automatic removal would get ahead of the replacement.
-		err := s.edit(s.ctx, func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = false })
+		err := s.editCluster(s.ctx, func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = false })
 		if !s.swapSuffices(o) {
 			err = errors.Join(err, s.request(o, spec.Replace))
 		}
@@ -349,7 +380,8 @@ func (s *simulation) replaceDeadDisk() error {
 	return nil
 }
 
-// swap exchanges every disk that the operator says may be pulled. Where that is the request, it also exchanges a dead one.
+// swap exchanges every disk that the operator says may be pulled. With replaceSwappedDisks, it also exchanges dead disks unasked.
+// It then follows the advice about the new disks.
 func (s *simulation) swap(int) error {
 	for _, o := range s.osds() {
 		offered := o.Annotations[names.ReadyForSwapAnnotation] != "" && !slices.Contains(s.ceph.RunningOSDs(), o.id)
@@ -369,7 +401,7 @@ func (s *simulation) swap(int) error {
 		}
 
 		s.swapDisk(o, node, disk)
-		s.pulled[o.uuid] = true
+		s.pulledDisks[o.uuid] = true
 	}
 	return s.followDiskAdvice()
 }
@@ -381,30 +413,32 @@ func (s *simulation) deleteResource(pick int) error {
 		&cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "rook-ceph"}},
 		&cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "p"}})
 	s.logf("delete %s (%s)", object.GetName(), policy)
-	return client.IgnoreNotFound(s.c.Delete(s.ctx, object, client.PropagationPolicy(policy)))
+	return client.IgnoreNotFound(s.client.Delete(s.ctx, object, client.PropagationPolicy(policy)))
 }
 
 // prune deletes an object that the operator can recreate.
 func (s *simulation) prune(pick int) error {
 	var deployments appsv1.DeploymentList
 	var budgets policyv1.PodDisruptionBudgetList
-	if err := errors.Join(s.c.List(s.ctx, &deployments), s.c.List(s.ctx, &budgets)); err != nil {
+	if err := errors.Join(s.client.List(s.ctx, &deployments), s.client.List(s.ctx, &budgets)); err != nil {
 		return err
 	}
+
 	var objects []client.Object
 	for _, d := range deployments.Items {
 		// Once a disk is pulled, only the Deployment still records its slot.
 		record, _ := reports.OnDeployment(&d)
-		if !spec.Replacing(d.Annotations) && !s.pulled[record.UUID] {
+		if !spec.Replacing(d.Annotations) && !s.pulledDisks[record.UUID] {
 			objects = append(objects, &d)
 		}
 	}
+
 	for _, b := range budgets.Items {
 		objects = append(objects, &b)
 	}
 	object := among(pick, objects...)
 	s.fault("prune %T %s", object, object.GetName())
-	return s.c.Delete(s.ctx, object)
+	return s.client.Delete(s.ctx, object)
 }
 
 // write changes the data of all pools, which the OSDs that are down then lack.
@@ -437,17 +471,20 @@ func (s *simulation) killDisk(pick int) error {
 
 	others := slices.DeleteFunc(s.osds(), func(o osd) bool { return !s.deadDisks[o.uuid] && !s.givenUp(o) })
 	threeCopies := !slices.Contains([]string{"size 2", "erasure coded"}, s.shape.Pool)
-	secondDisk := len(others) == 1 && others[0].id != o.id && others[0].inPlace() && threeCopies && err == nil
+	secondMayFail := len(others) == 1 && others[0].id != o.id && others[0].inPlace() && threeCopies && err == nil
+	// Without a quorum the OSD map is unknown, so any disk that has ever died may still be in it.
 	deadInUse := len(s.deadDisks) > 0 && err != nil || slices.ContainsFunc(m.OSDs, func(o cephosd.OSD) bool { return s.deadDisks[o.UUID] })
-	if (len(others) > 0 || deadInUse) && !secondDisk {
+	if (len(others) > 0 || deadInUse) && !secondMayFail {
 		return nil
 	}
 
+	// Try the loss on a copy of Ceph first.
 	trial := s.ceph.Fork(s.t)
 	for _, lost := range append(others, o) {
 		trial.StopOSD(lost.id)
 		trial.WipeOSD(lost.id)
 	}
+
 	if len(trial.DataLost()) > 0 {
 		return nil
 	}
@@ -470,15 +507,16 @@ func (s *simulation) killMon(pick int) error {
 	return nil
 }
 
-// killFirstMon is killMon if all mons run and nothing else has just failed. The older of the past failures depend on that.
+// killFirstMon is killMon, but only if all mons run and nothing else has just failed. The older histories in pastFailures
+// need that restriction to replay.
 func (s *simulation) killFirstMon(pick int) error {
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		return err
 	}
 
 	running := len(s.ceph.RunningMons())
-	allRun := running == cl.Spec.Mon.Count && running == len(s.inv.listed)
+	allRun := running == cl.Spec.Mon.Count && running == len(s.inv.listedMons)
 	if !allRun || s.round-s.lastFault <= graceRounds {
 		return nil
 	}
@@ -496,8 +534,9 @@ func (s *simulation) repairMons() {
 	}
 }
 
-// flags stand for slow OSDs: with noup, pods are ready long before Ceph has their OSDs up.
-func (s *simulation) flags(command string, flags ...string) error {
+// changeFlags runs "osd set" or "osd unset" for each flag that it would change, and ignores failures. The flags stand in for slow
+// OSDs: with noup, pods are ready long before Ceph has their OSDs up.
+func (s *simulation) changeFlags(command string, flags ...string) error {
 	for _, flag := range flags {
 		if m, err := cephosd.New(s.ceph).Dump(s.ctx); err != nil || slices.Contains(m.FlagsSet, flag) == (command == "osd set") {
 			continue
@@ -513,31 +552,34 @@ func (s *simulation) flags(command string, flags ...string) error {
 type snapshot struct {
 	store *kittest.Store
 	taken time.Time
-	// outside is the result of outsideEtcd at that time.
-	outside string
+	// outsideEtcd is the result of that method at the time.
+	outsideEtcd string
 }
 
-func (s *simulation) backUp() {
-	if !s.inv.blocked {
+// backUpEtcd adds a snapshot, except while the cluster is being created, restored or torn down.
+func (s *simulation) backUpEtcd() {
+	if !s.inv.inUse {
 		return
 	}
-	s.snapshots = append(s.snapshots, snapshot{s.store.Fork(), s.operator.Now(), s.outsideEtcd()})
+	s.snapshots = append(s.snapshots, snapshot{store: s.store.Fork(), taken: s.operator.Now(), outsideEtcd: s.outsideEtcd()})
 }
 
 // outsideEtcd describes the state that etcd shares with Ceph and with volumes. A restore across a change of
 // it may need manual steps (docs/operations/key-rotation.md, drains.md), which are not simulated.
 func (s *simulation) outsideEtcd() string {
 	var pvcs corev1.PersistentVolumeClaimList
-	cl, err := s.get(s.ctx)
-	if err = errors.Join(err, s.c.List(s.ctx, &pvcs)); err != nil {
+	cl, err := s.getCluster(s.ctx)
+	if err = errors.Join(err, s.client.List(s.ctx, &pvcs)); err != nil {
 		s.t.Fatal(err)
 	}
+
 	osds, err := cephosd.New(s.ceph).Dump(s.ctx)
 	users, authErr := auth.New(s.ceph).List(s.ctx)
 	rotating := cl.Spec.Security.CephX.Daemon.KeyGeneration > 0
 	if rotating || err != nil || authErr != nil || len(s.cancellable()) > 0 {
-		return fmt.Sprint(s.store.Revision())
+		return fmt.Sprint(s.store.Revision()) // so only a backup without any later write is usable
 	}
+
 	// Replacing an MDS revokes its key without a rotation.
 	mdsKeys := map[string]string{}
 	for _, user := range users {
@@ -545,33 +587,35 @@ func (s *simulation) outsideEtcd() string {
 			mdsKeys[user.Name] = user.Key.Reveal()
 		}
 	}
+
 	pvcNames := map[string]bool{}
 	for _, pvc := range pvcs.Items {
 		pvcNames[pvc.Name] = true
 	}
 	// A drain flags CRUSH buckets, or single OSDs if a pool has the failure domain osd.
 	var drain corev1.ConfigMap
-	if err := s.c.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: disruption.StateMap}, &drain); client.IgnoreNotFound(err) != nil {
+	if err := s.client.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: disruption.StateMap}, &drain); client.IgnoreNotFound(err) != nil {
 		s.t.Fatal(err)
 	}
+
 	var flags any = osds.CrushNodeFlags
 	if drain.Data["set-no-out"] == "true" {
 		flags = []any{flags, drain.Data["draining-failure-domain"]}
 	}
-	return fmt.Sprint(s.osdCommands, flags, s.inv.maxID, s.inv.listed, pvcNames, s.claims.changes, cl.Spec.CephVersion.Image, mdsKeys)
+	return fmt.Sprint(s.osdCommands, flags, s.inv.maxMonID, s.inv.listedMons, pvcNames, s.claims.changes, cl.Spec.CephVersion.Image, mdsKeys)
 }
 
-// restore restores a backup of the last day, and restarts the operator.
-func (s *simulation) restore(pick int) error {
+// restoreEtcd restores a snapshot of the last day whose outsideEtcd is still current, and restarts the operator.
+func (s *simulation) restoreEtcd(pick int) error {
 	now := s.outsideEtcd()
-	usable := slices.DeleteFunc(slices.Clone(s.snapshots), func(b snapshot) bool {
-		return b.outside != now || s.operator.Now().Sub(b.taken) > 24*time.Hour
+	usable := slices.DeleteFunc(slices.Clone(s.snapshots), func(saved snapshot) bool {
+		return saved.outsideEtcd != now || s.operator.Now().Sub(saved.taken) > 24*time.Hour
 	})
-	if b := among(pick, usable...); b.store != nil {
-		s.fault("restore etcd from %s", b.taken.Format(timeFormat))
-		s.store.Restore(b.store, "Node")
-		s.restored = true
+	if saved := among(pick, usable...); saved.store != nil {
+		s.fault("restore etcd from %s", saved.taken.Format(timeFormat))
+		s.store.Restore(saved.store, "Node")
+		s.etcdRestored = true
 		s.operator.Restart()
 	}
-	return s.keysOpen()
+	return s.checkKeysOpenOSDs()
 }

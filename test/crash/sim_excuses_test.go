@@ -60,7 +60,7 @@ func (e excuse) when(applies bool) excuse {
 	return ""
 }
 
-// excused reports whether there is an excuse, and records that the history has needed it.
+// excused reports whether there is an excuse, and records that the history has needed it. Some callers want only the record.
 func (s *simulation) excused(e excuse) bool {
 	if e != "" {
 		s.excuses[e] = true

@@ -18,7 +18,7 @@ type findings struct {
 	// defects and waits hold the seeds of each symptom, in the order in which their histories have ended. A history with a
 	// defect has no waits, and one with several waits counts for the first.
 	defects, waits map[string][]int
-	// excuses counts the histories that have needed each.
+	// excuses counts the histories that have needed each excuse.
 	excuses map[excuse]int
 }
 
@@ -71,6 +71,7 @@ func (f *findings) String() string {
 		}
 		return histories
 	}
+
 	defects := list("defect", f.defects)
 	waits := list("wait", f.waits)
 
@@ -99,6 +100,7 @@ excuse: dead-canary: 1 (20.0 %)`
 	if got := found.String(); got != want {
 		t.Errorf("the summary is\n%s\nwant\n%s", got, want)
 	}
+
 	if !found.isFirstOfItsKind(12) || found.isFirstOfItsKind(10) {
 		t.Error("want only seed 12, which has failed first, to be shrunk")
 	}

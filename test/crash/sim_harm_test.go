@@ -28,7 +28,7 @@ func (s *simulation) judgeStall(subject string, stall error) error {
 	namesCause := slices.ContainsFunc(faults, func(fault *regexp.Regexp) bool { return fault.MatchString(status) })
 
 	// A stall during an outage may be what prolongs the outage.
-	outage := s.hadNoQuorum || s.inactive > 0
+	outage := s.hadNoQuorum || s.inactivePGs > 0
 	if !s.countsWaits || len(faults) < 2 || !namesCause || outage {
 		return stall
 	}
@@ -47,7 +47,7 @@ func (s *simulation) lastingFaults() []*regexp.Regexp {
 	}
 
 	for _, node := range s.nodes() {
-		if !s.dead[node] && !s.unschedulable[node] {
+		if !s.deadNodes[node] && !s.unschedulable[node] {
 			continue
 		}
 		words := []string{node}
@@ -64,6 +64,7 @@ func (s *simulation) lastingFaults() []*regexp.Regexp {
 			add(ceph.OSDName(o.id))
 		}
 	}
+
 	for _, id := range s.ceph.Mons() {
 		if s.crashedMons[id] {
 			add("mon." + id) // the dot also matches a space
@@ -74,7 +75,7 @@ func (s *simulation) lastingFaults() []*regexp.Regexp {
 
 // statusOf returns what the status says about a component of the CephCluster, a type of daemon, or subjectReplacements.
 func (s *simulation) statusOf(subject string) string {
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -102,22 +103,23 @@ func (s *simulation) statusOf(subject string) string {
 	return text.String()
 }
 
+// judgeStall accepts a stall only with two lasting faults, a status that names one of them, and no outage.
 func TestOnlyAnExplainedStallOfTwoFaultsIsAWait(t *testing.T) {
-	s := storyOf(t, shape{4, "raw", "size 3"})
+	s := storyOf(t, shape{Nodes: 4, OSDs: "raw", Pool: "size 3"})
 	s.countsWaits = true
 	stall := errors.New("rule update-ends: a stall")
 	isWait := func(subject string) bool { return s.judgeStall(subject, stall) == nil }
 
-	s.must(s.cordonOnly(0), s.change("edit the OSDs", func(c *cephv1.ClusterSpec) {
+	s.must(s.cordonOnly(0), s.changeSpec("edit the OSDs", func(c *cephv1.ClusterSpec) {
 		c.Annotations = cephv1.AnnotationsSpec{"osd": {editAnnotation: "1"}}
 	}), s.idle())
-	s.says(names.ComponentOSD, "cordoned")
+	s.expectMessage(names.ComponentOSD, "cordoned")
 	s.expect("a stall with one fault is a wait", isWait(names.ComponentOSD), false)
 
 	s.must(s.cordonOnly(1), s.idle())
 	s.expect("a stall with two faults is a wait", isWait(names.ComponentOSD), true)
 	s.expect("a stall whose status names no fault is a wait", isWait(names.ComponentMgr), false)
 
-	s.inactive = 1
+	s.inactivePGs = 1
 	s.expect("a stall during an outage is a wait", isWait(names.ComponentOSD), false)
 }

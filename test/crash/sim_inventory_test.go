@@ -16,16 +16,18 @@ import (
 // inventoryIsFresh compares the rows from the operator's parser with those of one that remembers nothing. They
 // would also differ if a controller had modified a record.
 func (s *simulation) inventoryIsFresh() error {
-	secret, err := kube.Lookup[corev1.Secret](s.ctx, s.c, client.ObjectKey{Namespace: s.ns, Name: identity.Secret})
+	secret, err := kube.Lookup[corev1.Secret](s.ctx, s.client, client.ObjectKey{Namespace: s.ns, Name: identity.Secret})
 	if err != nil || secret == nil {
 		return err
 	}
+
 	fsid := string(secret.Data["fsid"])
-	objects, err := inventory.Read(s.ctx, s.c, s.ns)
+	objects, err := inventory.Read(s.ctx, s.client, s.ns)
 	if err != nil {
 		return err
 	}
-	var forgetful *inventory.Parser
+
+	var forgetful *inventory.Parser // a nil parser has no cache
 	want, _ := forgetful.Join(objects, fsid)
 	got, _ := s.parser.Join(objects, fsid)
 	if !reflect.DeepEqual(want, got) {

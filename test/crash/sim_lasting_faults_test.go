@@ -12,9 +12,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
+// This file has the faults that last until the end of a history, and what ends them.
+
 const (
+	// slowStart is how long an OSD takes to start after the event "slow starts".
 	slowStart = 20 * time.Minute
-	// widePool has no resource, and wants more copies than there are hosts.
+	// widePool is a pool without a CephBlockPool that wants more copies than there are hosts.
 	widePool = "wide"
 	// maxPoolSize is Ceph's limit.
 	maxPoolSize = 10
@@ -53,7 +56,7 @@ func (s *simulation) addWidePool(int) error {
 		return nil
 	}
 	s.fault("create a pool of size %d", size)
-	s.undersized = true
+	s.widePoolUndersized = true
 	return errors.Join(err, s.resizeWidePool(size))
 }
 
@@ -65,15 +68,15 @@ func (s *simulation) resizeWidePool(size int) error {
 
 // shrinkWidePool lets the pool get clean. It does nothing without a quorum.
 func (s *simulation) shrinkWidePool() {
-	if s.undersized && s.resizeWidePool(3) == nil {
+	if s.widePoolUndersized && s.resizeWidePool(3) == nil {
 		s.fault("shrink the pool")
-		s.undersized = false
+		s.widePoolUndersized = false
 	}
 }
 
-// keepMonsOff excludes a node from the mons' placement, or with "" none.
+// keepMonsOff excludes a node from the mons' placement. "" removes the exclusion.
 func (s *simulation) keepMonsOff(node string) error {
-	return s.change(fmt.Sprintf("keep the mons off %q", node), func(c *cephv1.ClusterSpec) {
+	return s.changeSpec(fmt.Sprintf("keep the mons off %q", node), func(c *cephv1.ClusterSpec) {
 		if node == "" {
 			delete(c.Placement, "mon")
 			return
@@ -96,32 +99,32 @@ func nodeWithoutMons(cl *cephv1.CephCluster) string {
 // drainInTurn is a node upgrade: it drains two nodes, and uncordons each once its drain has ended or cannot end.
 func (s *simulation) drainInTurn(pick int) error {
 	for turn := range 2 {
-		for _, node := range sorted(s.cordoned) {
-			if err := s.cordon(node, false); err != nil {
+		for _, node := range sorted(s.draining) {
+			if err := s.uncordon(node); err != nil {
 				return err
 			}
 		}
 		node := among(pick+turn, s.nodes()...)
-		if err := errors.Join(s.cordon(node, true), s.expectProgress(0)); err != nil {
+		if err := errors.Join(s.drain(node), s.expectProgress(0)); err != nil {
 			return err
 		}
-		if err := s.cordon(node, false); err != nil {
+		if err := s.uncordon(node); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// endLastingFaults ends those that need neither a quorum nor a new disk.
+// endLastingFaults ends the faults that the user can end without a quorum and without a new disk.
 func (s *simulation) endLastingFaults() error {
 	s.mgrLatency.Delay = 0
 	s.sim.EndSlowStarts()
 	s.repairMons()
-	for _, node := range sorted(s.dead) {
-		s.power(node, true)
+	for _, node := range sorted(s.deadNodes) {
+		s.boot(node)
 	}
 	for _, node := range sorted(s.unschedulable) {
-		if err := s.cordon(node, false); err != nil {
+		if err := s.uncordon(node); err != nil {
 			return err
 		}
 	}

@@ -40,15 +40,16 @@ func (h history) sometimesWithLeftovers(seed int) history {
 	return h
 }
 
+// addLeftovers is the event "leftovers".
 func (s *simulation) addLeftovers(pick int) error {
 	s.logf("a year has left ended pods, old Jobs, and stale annotations and reports")
 	return errors.Join(s.addEndedPods(pick), s.addOldJobs(), s.addStaleAnnotations(), s.addStaleReport())
 }
 
-// addEndedPods gives every daemon and Job an evicted pod. That of a daemon that is free to move is on any node.
+// addEndedPods gives every daemon and Job an evicted pod. If the original pod is not pinned, the evicted one may be on any node.
 func (s *simulation) addEndedPods(pick int) error {
 	var pods corev1.PodList
-	err := s.c.List(s.ctx, &pods, client.InNamespace(s.ns))
+	err := s.client.List(s.ctx, &pods, client.InNamespace(s.ns))
 	for i, p := range pods.Items {
 		node, phase := p.Spec.NodeName, corev1.PodFailed
 		if p.Spec.NodeSelector[corev1.LabelHostname] == "" {
@@ -65,15 +66,16 @@ func (s *simulation) addEndedPods(pick int) error {
 // addOldJobs adds the Jobs of an earlier replacement of each OSD, a Job of the user that has worked on it, and the
 // failure that a CronJob keeps.
 func (s *simulation) addOldJobs() error {
-	err := s.addOldJob("rook-ceph-crashcollector-pruner-1", "", false, "app", "rook-ceph-crashcollector-pruner")
+	const anyHost, prunerSucceeded = "", false
+	err := s.addOldJob("rook-ceph-crashcollector-pruner-1", anyHost, prunerSucceeded, "app", "rook-ceph-crashcollector-pruner")
 	for _, o := range s.osds() {
 		host, succeeded := spec.HostOf(o.Deployment), o.id%2 == 0
 		err = errors.Join(err, s.addOldJob(fmt.Sprint("fsck-", o.id), host, succeeded, "app", "fsck", names.OSDIDLabel, fmt.Sprint(o.id)))
 		if s.shape.onPVCs() {
 			continue
 		}
-		for _, job := range [][2]string{{spec.CloseName(o.id), spec.CloseApp}, {spec.MakeName(o.id), spec.MakeApp}, {spec.ZapName(o.id), spec.ZapApp}} {
-			err = errors.Join(err, s.addOldJob(job[0], host, succeeded, "app", job[1], names.OSDUUIDLabel, formerUUID, names.WritesDisksLabel, host))
+		for _, job := range []struct{ name, app string }{{spec.CloseName(o.id), spec.CloseApp}, {spec.MakeName(o.id), spec.MakeApp}, {spec.ZapName(o.id), spec.ZapApp}} {
+			err = errors.Join(err, s.addOldJob(job.name, host, succeeded, "app", job.app, names.OSDUUIDLabel, formerUUID, names.WritesDisksLabel, host))
 		}
 	}
 	return err
@@ -85,12 +87,14 @@ func (s *simulation) addOldJob(name, host string, succeeded bool, labels ...stri
 	for pair := range slices.Chunk(labels, 2) {
 		meta.Labels[pair[0]] = pair[1]
 	}
+
 	job := &batchv1.Job{ObjectMeta: *meta.DeepCopy()}
 	job.Spec.Template.Spec = corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "main", Image: oldImage}},
 		NodeSelector: map[string]string{corev1.LabelHostname: host},
 	}
-	if err := s.c.Create(s.ctx, job); err != nil {
+
+	if err := s.client.Create(s.ctx, job); err != nil {
 		return err
 	}
 
@@ -107,7 +111,7 @@ func (s *simulation) addOldJob(name, host string, succeeded bool, labels ...stri
 	if host == "" {
 		host = s.node(1)
 	}
-	return errors.Join(s.c.Status().Update(s.ctx, job), s.sim.AddEvictedPod(s.ctx, pod, host, phase))
+	return errors.Join(s.client.Status().Update(s.ctx, job), s.sim.AddEvictedPod(s.ctx, pod, host, phase))
 }
 
 // staleAnnotations returns what earlier outages and replacements may have left on a daemon's Deployment.
@@ -129,11 +133,11 @@ func (s *simulation) staleAnnotations(d *appsv1.Deployment) map[string]string {
 
 func (s *simulation) addStaleAnnotations() error {
 	var list appsv1.DeploymentList
-	err := s.c.List(s.ctx, &list, client.InNamespace(s.ns))
+	err := s.client.List(s.ctx, &list, client.InNamespace(s.ns))
 	for _, d := range list.Items {
 		if stale := s.staleAnnotations(&d); stale != nil {
 			maps.Copy(d.Annotations, stale)
-			err = errors.Join(err, s.c.Update(s.ctx, &d))
+			err = errors.Join(err, s.client.Update(s.ctx, &d))
 		}
 	}
 	return err
@@ -142,7 +146,7 @@ func (s *simulation) addStaleAnnotations() error {
 // addStaleReport adds the report of a deleted node from which the disks of the first node have come.
 func (s *simulation) addStaleReport() error {
 	const former = "former-node"
-	current, err := kube.Lookup[corev1.ConfigMap](s.ctx, s.c, client.ObjectKey{Namespace: s.ns, Name: spec.StatusMap(s.node(1))})
+	current, err := kube.Lookup[corev1.ConfigMap](s.ctx, s.client, client.ObjectKey{Namespace: s.ns, Name: spec.StatusMap(s.node(1))})
 	if current == nil || s.shape.onPVCs() {
 		return err
 	}
@@ -154,14 +158,14 @@ func (s *simulation) addStaleReport() error {
 		return values
 	}
 	meta := metav1.ObjectMeta{Namespace: s.ns, Name: spec.StatusMap(former), Labels: renamed(current.Labels), Annotations: renamed(current.Annotations)}
-	return s.c.Create(s.ctx, &corev1.ConfigMap{ObjectMeta: meta, Data: renamed(current.Data)})
+	return s.client.Create(s.ctx, &corev1.ConfigMap{ObjectMeta: meta, Data: renamed(current.Data)})
 }
 
 // evict lets a kubelet evict the pod of a daemon or a Job.
 func (s *simulation) evict(pick int) error {
-	pods, err := kube.List(s.ctx, s.c, &corev1.PodList{}, client.InNamespace(s.ns))
+	pods, err := kube.List(s.ctx, s.client, &corev1.PodList{}, client.InNamespace(s.ns))
 	candidates := slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool {
-		return p.Spec.NodeName == "" || s.dead[p.Spec.NodeName] || p.DeletionTimestamp != nil || len(p.OwnerReferences) == 0
+		return p.Spec.NodeName == "" || s.deadNodes[p.Spec.NodeName] || p.DeletionTimestamp != nil || len(p.OwnerReferences) == 0
 	})
 	if err != nil || len(candidates) == 0 {
 		return err
@@ -182,7 +186,7 @@ func isEvicted(pod *unstructured.Unstructured) bool {
 
 // removeLeftovers deletes the leftovers that the operator may keep. The status must not have depended on them.
 func (s *simulation) removeLeftovers() error {
-	before, err := s.get(s.ctx)
+	before, err := s.getCluster(s.ctx)
 	if err != nil {
 		return err
 	}
@@ -191,9 +195,10 @@ func (s *simulation) removeLeftovers() error {
 	for _, u := range s.store.All() {
 		if u.GetLabels()[leftoverLabel] != "" || u.GetKind() == "Pod" && isEvicted(u) {
 			found = true
-			err = errors.Join(err, client.IgnoreNotFound(s.c.Delete(s.ctx, u.DeepCopy(), client.PropagationPolicy(metav1.DeletePropagationBackground))))
+			err = errors.Join(err, client.IgnoreNotFound(s.client.Delete(s.ctx, u.DeepCopy(), client.PropagationPolicy(metav1.DeletePropagationBackground))))
 		}
 	}
+
 	if !found {
 		return err
 	}
@@ -203,31 +208,53 @@ func (s *simulation) removeLeftovers() error {
 		if strings.HasPrefix(d.Annotations[names.SwappedDiskAnnotation], formerUUID) {
 			delete(d.Annotations, names.SwappedDiskAnnotation)
 		}
-		err = errors.Join(err, s.c.Update(s.ctx, d))
+		err = errors.Join(err, s.client.Update(s.ctx, d))
 	}
+
 	if err = errors.Join(err, s.wait(settle), s.idle()); err != nil {
 		return err
 	}
 
-	after, err := s.get(s.ctx)
+	after, err := s.getCluster(s.ctx)
 	if err == nil && after.Status.Message != before.Status.Message {
 		return fmt.Errorf("rule harmless-leftovers: the status was %q, and is %q without them", before.Status.Message, after.Status.Message)
 	}
 	return err
 }
 
+// Replacements, drains, updates and failovers must end although the cluster is full of ended pods, old Jobs and stale annotations.
 func TestLeftoversHoldUpNothing(t *testing.T) {
-	begin := []event{{"container statuses", 0, 0}, {"leftovers", 1, 4}}
+	begin := []event{{Kind: "container statuses"}, {Kind: "leftovers", Pick: 1, Rounds: 4}}
 	for name, c := range map[string]struct {
 		shape
 		events []event
 		quick  bool
 	}{
-		"a dead disk":                            {shape{3, "raw, one disk", "size 3"}, []event{{"dead disk", 1, 4}}, true},
-		"a drain of a disk with a shared device": {shape{4, "shared metadata device", "size 3"}, []event{{"replace", 2, 8}, {"evict", 9, 2}}, false},
-		"a portable OSD":                         {shape{6, "encrypted PVCs, zones, portable", "size 3"}, []event{{"replace", 0, 8}, {"drain", 1, 4}}, false},
-		"an upgrade":                             {shape{3, "raw", "filesystem"}, []event{{"upgrade", 0, 8}, {"evict", 4, 2}, {"rotate cephx keys", 0, 8}}, false},
-		"a deleted Deployment":                   {shape{4, "raw", "object store"}, []event{{"prune", 12, 8}, {"dead mon", 0, 4}}, false},
+		"a dead disk": {
+			shape:  shape{Nodes: 3, OSDs: "raw, one disk", Pool: "size 3"},
+			events: []event{{Kind: "dead disk", Pick: 1, Rounds: 4}},
+			quick:  true,
+		},
+		"a drain of a disk with a shared device": {
+			shape:  shape{Nodes: 4, OSDs: "shared metadata device", Pool: "size 3"},
+			events: []event{{Kind: "replace", Pick: 2, Rounds: 8}, {Kind: "evict", Pick: 9, Rounds: 2}},
+		},
+		"a portable OSD": {
+			shape:  shape{Nodes: 6, OSDs: "encrypted PVCs, zones, portable", Pool: "size 3"},
+			events: []event{{Kind: "replace", Rounds: 8}, {Kind: "drain", Pick: 1, Rounds: 4}},
+		},
+		"an upgrade": {
+			shape: shape{Nodes: 3, OSDs: "raw", Pool: "filesystem"},
+			events: []event{
+				{Kind: "upgrade", Rounds: 8},
+				{Kind: "evict", Pick: 4, Rounds: 2},
+				{Kind: "rotate cephx keys", Rounds: 8},
+			},
+		},
+		"a deleted Deployment": {
+			shape:  shape{Nodes: 4, OSDs: "raw", Pool: "object store"},
+			events: []event{{Kind: "prune", Pick: 12, Rounds: 8}, {Kind: "dead mon", Rounds: 4}},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if !c.quick {

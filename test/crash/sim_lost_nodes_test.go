@@ -22,6 +22,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
+// This file simulates the loss of nodes that mount volumes, and checks how the operator fences them. A machine is the
+// computer behind a Node, which lives on when that Node is deleted.
+
 // appNodePrefix starts the names of the nodes that mount volumes and run no daemons.
 const appNodePrefix = "app-"
 
@@ -55,7 +58,7 @@ var outages = rapid.Custom(func(t *rapid.T) history {
 	return h
 })
 
-// applicationKinds are the events of outages. They do nothing without applications.
+// applicationKinds are the events of outages. Each gets the machine that its Pick selects, and does nothing without applications.
 var applicationKinds = map[string]func(s *simulation, machine string) error{
 	"cut off":      (*simulation).cutOff,
 	"dead kubelet": (*simulation).killKubelet,
@@ -95,45 +98,46 @@ func (s *simulation) cutOff(machine string) error {
 	if m.Fault() == apptest.CutOff {
 		return nil
 	}
+
 	s.apps.SetFault(machine, apptest.CutOff)
 	if isAppNode(machine) {
 		return nil
 	}
 
 	var mons corev1.PodList
-	if err := s.c.List(s.ctx, &mons, client.MatchingLabels{"app": names.Mon.App()}); err != nil {
+	if err := s.client.List(s.ctx, &mons, client.MatchingLabels{"app": names.Mon.App()}); err != nil {
 		return err
 	}
 	m.HasMon = slices.ContainsFunc(mons.Items, func(p corev1.Pod) bool { return p.Spec.NodeName == machine && !kube.PodEnded(&p) })
 
-	return s.unnoticed(machine, func() error {
-		s.power(machine, false)
+	return s.withDelayedDetection(machine, func() error {
+		s.powerOff(machine)
 		return nil
 	})
 }
 
-// unnoticed causes a fault of a storage node, and keeps the Node's conditions. The applications' world changes them
-// after Kubernetes' grace period.
-func (s *simulation) unnoticed(machine string, fault func() error) error {
+// withDelayedDetection causes a fault of a storage node, and then puts the Node's conditions back. As in Kubernetes, the Node
+// stays Ready until apptest.World changes that after the grace period.
+func (s *simulation) withDelayedDetection(machine string, fault func() error) error {
 	if s.apps.Machine(machine).Deleted() {
 		return nil
 	}
 	var node corev1.Node
-	if err := s.c.Get(s.ctx, client.ObjectKey{Name: machine}, &node); err != nil {
+	if err := s.client.Get(s.ctx, client.ObjectKey{Name: machine}, &node); err != nil {
 		return err
 	}
 	conditions := node.Status.Conditions
 
-	if err := errors.Join(fault(), s.c.Get(s.ctx, client.ObjectKey{Name: machine}, &node)); err != nil {
+	if err := errors.Join(fault(), s.client.Get(s.ctx, client.ObjectKey{Name: machine}, &node)); err != nil {
 		return err
 	}
 	node.Status.Conditions = conditions
-	return s.c.Status().Update(s.ctx, &node)
+	return s.client.Status().Update(s.ctx, &node)
 }
 
-// killKubelet leaves a machine its mounts and its daemons. That is no fault for Ceph, so it excuses no outage.
+// killKubelet kills only the kubelet: the machine's mounts and daemons keep working. That is no fault for Ceph, so it excuses no outage.
 func (s *simulation) killKubelet(machine string) error {
-	if s.dead[machine] {
+	if s.deadNodes[machine] {
 		return nil
 	}
 	s.logf("the kubelet of %s dies", machine)
@@ -142,11 +146,11 @@ func (s *simulation) killKubelet(machine string) error {
 		return nil
 	}
 
-	s.dead[machine] = true
-	return s.unnoticed(machine, func() error { return s.sim.KillKubelet(s.ctx, machine) })
+	s.deadNodes[machine] = true
+	return s.withDelayedDetection(machine, func() error { return s.sim.KillKubelet(s.ctx, machine) })
 }
 
-// register creates the deleted Nodes of a machine and of the machine without daemons again.
+// register lets the application node, and also machine, register again if their Nodes were deleted.
 func (s *simulation) register(machine string) error {
 	s.logf("%s registers again if it was deleted", s.appNode())
 	s.apps.Register(s.appNode())
@@ -160,8 +164,8 @@ func (s *simulation) register(machine string) error {
 func (s *simulation) reconnect(machine string) error {
 	s.logf("reconnect %s", machine)
 	s.apps.SetFault(machine, apptest.None)
-	if s.dead[machine] {
-		s.power(machine, true)
+	if s.deadNodes[machine] {
+		s.boot(machine)
 	}
 	return nil
 }
@@ -186,10 +190,11 @@ func (s *simulation) addOddVolume(machine string) error {
 	return nil
 }
 
-// deleteNode first lets all other nodes return and ends the operator's faults, and needs a quorum without the machine.
-// Kubernetes moves the volumes of a deleted Node after six minutes whether or not anyone could fence it.
+// deleteNode deletes a Node, but only when the operator could fence it: Kubernetes moves the volumes of a deleted Node after
+// six minutes in any case. So it first lets all other nodes return and ends the operator's faults, and it does nothing unless
+// a quorum remains without the machine.
 func (s *simulation) deleteNode(machine string) error {
-	for _, node := range sorted(s.dead) {
+	for _, node := range sorted(s.deadNodes) {
 		if node == machine {
 			continue
 		}
@@ -197,8 +202,9 @@ func (s *simulation) deleteNode(machine string) error {
 			return err
 		}
 	}
-	s.apiErrors, s.cephErrors = min(s.apiErrors, s.round), min(s.cephErrors, s.round)
-	if err := s.runRounds(time.Minute); err != nil || s.inv.lost || s.apps.Machine(machine).Deleted() {
+
+	s.endRequestErrors()
+	if err := s.runRounds(time.Minute); err != nil || s.inv.quorumMayBeLost || s.apps.Machine(machine).Deleted() {
 		return err
 	}
 	if !isAppNode(machine) && 2*(len(s.ceph.RunningMons())-1) <= len(s.ceph.Mons()) {
@@ -214,8 +220,8 @@ func (s *simulation) deleteNode(machine string) error {
 	}
 
 	s.logf("delete the Node %s", machine)
-	if !isAppNode(machine) && !s.dead[machine] { // a kubelet that works stops the pods that Kubernetes deletes
-		s.power(machine, false)
+	if !isAppNode(machine) && !s.deadNodes[machine] { // a kubelet that works stops the pods that Kubernetes deletes
+		s.powerOff(machine)
 	}
 	return errors.Join(s.apps.DeleteNode(s.ctx, machine), s.sim.ForgetNode(s.ctx, machine), s.runRounds(7*time.Minute))
 }
@@ -234,18 +240,20 @@ func (s *simulation) replaceAppNode() error {
 
 // startApplications mounts volumes on every storage node, and on one more.
 func (s *simulation) startApplications(int) error {
-	s.apps = &apptest.World{Client: s.c, Ceph: s.ceph, ClusterID: s.ns, Now: s.operator.Now, SharesClients: true}
+	s.apps = &apptest.World{Client: s.client, Ceph: s.ceph, ClusterID: s.ns, Now: s.operator.Now, SharesClients: true}
 	for i, name := range append(s.nodes(), appNodePrefix+"0") {
 		ip := func(network int) string { return fmt.Sprintf("10.%d.0.%d", network, i+1) }
 		m := apptest.Machine{Name: name, NodeIP: ip(101), Reserved: isAppNode(name), HasOSD: !isAppNode(name)}
 		if !isAppNode(name) {
 			var node corev1.Node
-			if err := s.c.Get(s.ctx, client.ObjectKey{Name: name}, &node); err != nil {
+			if err := s.client.Get(s.ctx, client.ObjectKey{Name: name}, &node); err != nil {
 				return err
 			}
 			m.NodeIP = node.Status.Addresses[0].Address
 			m.Zone = node.Labels[corev1.LabelTopologyZone]
 		}
+
+		// The nodes take turns in how their mounts and their CSI driver appear to Ceph: at the node's address, or at others.
 		m.ClientIPs = among(i, []string{m.NodeIP}, []string{ip(102), ip(103)})
 		m.DriverIP = among(i, "", m.ClientIPs[0], "", ip(104))
 		s.apps.Machines = append(s.apps.Machines, m)
@@ -255,11 +263,11 @@ func (s *simulation) startApplications(int) error {
 			s.apps.Volumes = append(s.apps.Volumes, apptest.Volume{Name: name + "-files", Filesystem: "fs", First: name})
 		}
 	}
-	err := s.change("fence lost nodes", func(c *cephv1.ClusterSpec) { c.NodeFencing.Timeout = &metav1.Duration{Duration: 30 * time.Second} })
+	err := s.changeSpec("fence lost nodes", func(c *cephv1.ClusterSpec) { c.NodeFencing.Timeout = &metav1.Duration{Duration: 30 * time.Second} })
 	return errors.Join(err, s.idle(), s.wait(settle))
 }
 
-// moveApplications is a part of each round.
+// moveApplications advances the applications and their mounts in each round, and checks the rule single-writer.
 func (s *simulation) moveApplications() (changed bool, _ error) {
 	if s.apps == nil {
 		return false, nil
@@ -271,9 +279,10 @@ func (s *simulation) moveApplications() (changed bool, _ error) {
 	return changed, nil
 }
 
-// expectMoves leaves less time than an MDS takes to drop a dead client by itself.
+// expectMoves expects the volumes of a lost node to move within three minutes. That is less than an MDS takes to drop a
+// dead client by itself, so the operator has to do it.
 func (s *simulation) expectMoves(string) error {
-	s.apiErrors, s.cephErrors = min(s.apiErrors, s.round), min(s.cephErrors, s.round)
+	s.endRequestErrors()
 	// The MDS and the mgr may have to leave the lost node first.
 	if err := errors.Join(s.sim.EvictFromDeadNodes(s.ctx), s.runRounds(3*time.Minute)); err != nil {
 		return err
@@ -288,7 +297,7 @@ func (s *simulation) expectMoves(string) error {
 // awaitsUnseenClient reports whether a lost node waits for a person because only a read-only image is mounted from one
 // of its addresses. An operator that restarts as the node is lost cannot tell that no writer shares that client.
 func (s *simulation) awaitsUnseenClient() bool {
-	cl, _ := s.get(s.ctx)
+	cl, _ := s.getCluster(s.ctx)
 	return slices.ContainsFunc(cl.Status.LostNodes, func(n cephv1.LostNode) bool {
 		hasSecondAddress := len(s.apps.Machine(n.Name).ClientIPs) > 1
 		return n.Reason == "AddressUnknown" && hasSecondAddress && s.apps.MountsReadOnly(n.Name)
@@ -305,6 +314,7 @@ func (s *simulation) runRounds(d time.Duration) error {
 	return nil
 }
 
+// volumesAreServed checks that each writable volume has exactly one writer, on a machine without a fault.
 func (s *simulation) volumesAreServed() error {
 	for _, v := range s.apps.Volumes {
 		if v.ReadOnly || v.Unmountable {
@@ -312,7 +322,7 @@ func (s *simulation) volumesAreServed() error {
 		}
 		writers := s.apps.Writers(v.Name)
 		if len(writers) != 1 || s.apps.Machine(writers[0]).Fault() != apptest.None {
-			cl, _ := s.get(s.ctx)
+			cl, _ := s.getCluster(s.ctx)
 			return fmt.Errorf("rule volumes-move: volume %s has no healthy writer; writers %v, lost nodes %+v", v.Name, writers, cl.Status.LostNodes)
 		}
 	}
@@ -331,15 +341,16 @@ func (s *simulation) endApplications() error {
 			return err
 		}
 	}
-	s.apiErrors, s.cephErrors = min(s.apiErrors, s.round), min(s.cephErrors, s.round)
+
+	s.endRequestErrors()
 	if err := s.wait(20 * time.Minute); err != nil {
 		return err
 	}
-	if running := s.ceph.RunningOSDs(); len(running) < len(s.osds()) || s.inv.lost {
+	if running := s.ceph.RunningOSDs(); len(running) < len(s.osds()) || s.inv.quorumMayBeLost {
 		return fmt.Errorf("rule fence-spares-ceph: every node is back, but only mons %v and OSDs %v run\n%s", s.ceph.RunningMons(), running, s.conditions())
 	}
 
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		return err
 	}
@@ -348,17 +359,18 @@ func (s *simulation) endApplications() error {
 			err = errors.Join(err, s.reboot(n.Name))
 		}
 	}
+
 	if err := errors.Join(err, s.converge(), s.wait(10*time.Minute), s.idle(), s.volumesAreServed()); err != nil {
 		return err
 	}
 	ranges, err := cephosd.New(s.ceph).BlockedRanges(s.ctx)
-	if cl, _ := s.get(s.ctx); err == nil && len(ranges)+len(cl.Status.LostNodes) > 0 {
+	if cl, _ := s.getCluster(s.ctx); err == nil && len(ranges)+len(cl.Status.LostNodes) > 0 {
 		return fmt.Errorf("rule fence-ends: a fence is left after the reboots; blocklist %v, lost nodes %+v", ranges, cl.Status.LostNodes)
 	}
 
-	err = errors.Join(err, s.c.DeleteAllOf(s.ctx, &storagev1.VolumeAttachment{}), s.apps.DeleteNode(s.ctx, s.appNode()))
+	err = errors.Join(err, s.client.DeleteAllOf(s.ctx, &storagev1.VolumeAttachment{}), s.apps.DeleteNode(s.ctx, s.appNode()))
 	for _, v := range s.apps.Volumes {
-		err = errors.Join(err, client.IgnoreNotFound(s.c.Delete(s.ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: v.Name}})))
+		err = errors.Join(err, client.IgnoreNotFound(s.client.Delete(s.ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: v.Name}})))
 	}
 	s.ceph.SetMounts()
 	s.apps = nil
@@ -369,12 +381,23 @@ func withoutAppNodes(nodes []string) []string {
 	return slices.DeleteFunc(nodes, isAppNode)
 }
 
-// TestLostNodeWithAllControllers needs the config controller, without which the MDS keeps the dead client's session open.
+// A node with a mounted filesystem is cut off, and the operator crashes. Its volumes must move. That needs the config controller too,
+// without which the MDS keeps the dead client's session open.
 func TestLostNodeWithAllControllers(t *testing.T) {
 	t.Parallel()
-	h := history{shape{3, "raw", "filesystem"}, 20, 1, []event{
-		{"start applications", 0, 0}, {"cut off", 2, 0}, {"crash", 4, 0}, {"expect moves", 0, 0}, {"reconnect", 2, 4},
-	}}
+	h := history{
+		shape: shape{Nodes: 3, OSDs: "raw", Pool: "filesystem"},
+		Lag:   20,
+		Order: 1,
+		Events: []event{
+			{Kind: "start applications"},
+			{Kind: "cut off", Pick: 2},
+			{Kind: "crash", Pick: 4},
+			{Kind: "expect moves"},
+			{Kind: "reconnect", Pick: 2, Rounds: 4},
+		},
+	}
+
 	if log, err := h.play(t); err != nil {
 		t.Errorf("%v\n%s", err, log)
 	}

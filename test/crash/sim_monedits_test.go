@@ -29,7 +29,7 @@ const (
 	hostPath = "host path"
 )
 
-// monEdits is what the simulation knows about the edits that move mons.
+// monEdits is what the simulation knows about the edits that move mons. A mon moves by being replaced, and the new mon is its successor.
 type monEdits struct {
 	// obstructed means that a fault has kept the successor of the current attempt from joining the quorum.
 	obstructed bool
@@ -44,17 +44,18 @@ func (s *simulation) editMonVolumes(pick int) error {
 	return s.storeMonsOn(among(pick, "fast", sim.ExhaustedClass, sim.UnwritableClass, ownClass, "fast", hostPath))
 }
 
+// storeMonsOn sets the mons' StorageClass, or with hostPath removes their volumeClaimTemplate. It creates ownClass when needed.
 func (s *simulation) storeMonsOn(class string) error {
 	if class == ownClass {
 		s.monEdits.hasOwnClass = true
-		err := s.c.Create(s.ctx, &storagev1.StorageClass{
+		err := s.client.Create(s.ctx, &storagev1.StorageClass{
 			ObjectMeta: metav1.ObjectMeta{Name: ownClass}, Provisioner: "rook-ceph.rbd.csi.ceph.com", Parameters: map[string]string{"clusterID": s.ns},
 		})
 		if client.IgnoreAlreadyExists(err) != nil {
 			return err
 		}
 	}
-	return s.change("store the mons on: "+class, func(c *cephv1.ClusterSpec) {
+	return s.changeSpec("store the mons on: "+class, func(c *cephv1.ClusterSpec) {
 		c.Mon.VolumeClaimTemplate = nil
 		if class != hostPath {
 			c.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: &class}}
@@ -63,7 +64,7 @@ func (s *simulation) storeMonsOn(class string) error {
 }
 
 func (s *simulation) switchNetwork(int) error {
-	return s.change("switch between the pod and host networks", func(c *cephv1.ClusterSpec) {
+	return s.changeSpec("switch between the pod and host networks", func(c *cephv1.ClusterSpec) {
 		if c.Network.Provider == cephv1.NetworkProviderHost {
 			c.Network.Provider = ""
 		} else {
@@ -93,19 +94,19 @@ func classWorks(class string) bool {
 func (s *simulation) classOf(pod corev1.PodSpec) string {
 	for _, v := range pod.Volumes {
 		var pvc corev1.PersistentVolumeClaim
-		if claim := v.PersistentVolumeClaim; claim != nil && s.c.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: claim.ClaimName}, &pvc) == nil {
+		if claim := v.PersistentVolumeClaim; claim != nil && s.client.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: claim.ClaimName}, &pvc) == nil {
 			return ptr.Deref(pvc.Spec.StorageClassName, "")
 		}
 	}
 	return hostPath
 }
 
-// checkMonEdits is a part of each round. It checks that no daemon gets a volume of its own cluster.
+// checkMonEdits is a part of each round. It calls watchMove, and checks that no daemon gets a volume of its own cluster.
 func (s *simulation) checkMonEdits() error {
-	if !s.inv.blocked {
+	if !s.inv.inUse {
 		return nil
 	}
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		return err
 	}
@@ -114,7 +115,7 @@ func (s *simulation) checkMonEdits() error {
 		return err
 	}
 	var pvcs corev1.PersistentVolumeClaimList
-	err = s.c.List(s.ctx, &pvcs, client.InNamespace(s.ns), client.UnsafeDisableDeepCopy)
+	err = s.client.List(s.ctx, &pvcs, client.InNamespace(s.ns), client.UnsafeDisableDeepCopy)
 	for _, pvc := range pvcs.Items {
 		if ptr.Deref(pvc.Spec.StorageClassName, "") == ownClass {
 			return fmt.Errorf("rule no-own-volumes: a daemon gets a volume of its own cluster; PVC %s", pvc.Name)
@@ -126,9 +127,10 @@ func (s *simulation) checkMonEdits() error {
 // watchMove follows each attempt to replace a mon, so that the failure of a move can be blamed on a fault or on the operator.
 func (s *simulation) watchMove(cl *cephv1.CephCluster) error {
 	var stored corev1.ConfigMap
-	if err := s.c.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: endpoints.ConfigMap}, &stored); err != nil {
+	if err := s.client.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: endpoints.ConfigMap}, &stored); err != nil {
 		return client.IgnoreNotFound(err)
 	}
+
 	list, err := endpoints.Parse(stored.Data)
 	if err != nil {
 		return err
@@ -142,7 +144,7 @@ func (s *simulation) watchMove(cl *cephv1.CephCluster) error {
 
 	var pods corev1.PodList
 	if successor != "" {
-		err = s.c.List(s.ctx, &pods, client.MatchingLabels{"app": names.Mon.App(), "mon": successor}, client.UnsafeDisableDeepCopy)
+		err = s.client.List(s.ctx, &pods, client.MatchingLabels{"app": names.Mon.App(), "mon": successor}, client.UnsafeDisableDeepCopy)
 	}
 
 	e := &s.monEdits
@@ -151,7 +153,7 @@ func (s *simulation) watchMove(cl *cephv1.CephCluster) error {
 	// A restore of etcd can bring back the record of an earlier attempt, or the times of one.
 	if list.FailedMove != e.failedMove {
 		e.failedMove = list.FailedMove
-		e.failedByFault = e.obstructed || (s.restored && s.round-s.lastFault <= graceRounds)
+		e.failedByFault = e.obstructed || (s.etcdRestored && s.round-s.lastFault <= graceRounds)
 	}
 
 	attemptHasEnded := len(pods.Items) == 0 && len(s.ceph.RunningMons()) >= len(list.Mons)
@@ -164,11 +166,11 @@ func (s *simulation) watchMove(cl *cephv1.CephCluster) error {
 // isObstructed reports whether a fault or a broken edit keeps the pod or the canary of a successor from running.
 func (s *simulation) isObstructed(p corev1.Pod) bool {
 	if p.Spec.NodeName != "" {
-		return s.dead[p.Spec.NodeName] || s.crashedMons[p.Labels["mon"]] || p.Annotations[sim.BrokenAnnotation] != ""
+		return s.deadNodes[p.Spec.NodeName] || s.crashedMons[p.Labels["mon"]] || p.Annotations[sim.BrokenAnnotation] != ""
 	}
 
 	memberCrashes := slices.ContainsFunc(s.ceph.Mons(), func(id string) bool { return s.crashedMons[id] })
-	faultTakesANode := len(s.dead) > 0 || len(s.unschedulable) > 0 || memberCrashes
+	faultTakesANode := len(s.deadNodes) > 0 || len(s.unschedulable) > 0 || memberCrashes
 	return faultTakesANode && kube.Unschedulable(&p) != ""
 }
 
@@ -180,7 +182,7 @@ func (v survey) moveMayHaveFailed() bool {
 	return v.monEdits.failedMove != "" && justified && held != nil && monToMove.MatchString(held.Message)
 }
 
-// moveTasks demands the spec's volumes and network of the mons. usable are the nodes that have a mon or could take one.
+// moveTasks has a task for each mon that lacks the spec's StorageClass or network. usable are the nodes that have a mon or could take one.
 func (v survey) moveTasks(usable []string) (tasks []task) {
 	class, host := monClass(v.cluster), usesHostNetwork(v.cluster)
 	if class != ownClass && !classWorks(class) || v.excused(moveGivenUp.when(v.moveMayHaveFailed())) {
@@ -197,7 +199,7 @@ func (v survey) moveTasks(usable []string) (tasks []task) {
 		hasSpareNode := len(usable) > count
 		canFreeNode := len(usable) == count && v.takesPods(p.Spec.NodeName) && (!host || !p.Spec.HostNetwork)
 		what := fmt.Sprintf("rule mons-converge: the mons do not get their volumes and network: %s is not replaced", podDaemon(p))
-		tasks = append(tasks, task{what, noNodeForMon.when(!hasSpareNode && !canFreeNode), stallLimit})
+		tasks = append(tasks, task{what: what, excuse: noNodeForMon.when(!hasSpareNode && !canFreeNode), limit: stallLimit})
 	}
 
 	// The mons move in an order that the operator chooses, so one that cannot move may hold the others.
@@ -209,12 +211,12 @@ func (v survey) moveTasks(usable []string) (tasks []task) {
 	return tasks
 }
 
-// endMonEdits corrects the mons' volumes. Mons on the host network cannot change theirs without a spare node, so those
-// get the pod network.
+// endMonEdits puts the mons back on host paths if their StorageClass does not work. Mons on the host network cannot change their
+// volumes without a spare node, so the cluster then also gets the pod network.
 func (s *simulation) endMonEdits() error {
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	var mons appsv1.DeploymentList
-	if err = errors.Join(err, s.c.List(s.ctx, &mons, client.MatchingLabels{"app": names.Mon.App()})); err != nil {
+	if err = errors.Join(err, s.client.List(s.ctx, &mons, client.MatchingLabels{"app": names.Mon.App()})); err != nil {
 		return err
 	}
 
@@ -223,16 +225,17 @@ func (s *simulation) endMonEdits() error {
 		class = hostPath
 		err = s.storeMonsOn(class)
 	}
+
 	mustMove := slices.ContainsFunc(mons.Items, func(d appsv1.Deployment) bool { return s.classOf(d.Spec.Template.Spec) != class })
 	if mustMove && usesHostNetwork(cl) && len(s.nodes()) <= cl.Spec.Mon.Count {
 		err = errors.Join(err, s.switchNetwork(0))
 	}
-	return errors.Join(err, client.IgnoreNotFound(s.c.Delete(s.ctx, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: ownClass}})))
+	return errors.Join(err, client.IgnoreNotFound(s.client.Delete(s.ctx, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: ownClass}})))
 }
 
 // retryMove follows the advice for a move that has failed.
 func (s *simulation) retryMove() error {
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		return err
 	}
@@ -243,10 +246,11 @@ func (s *simulation) retryMove() error {
 	return client.IgnoreNotFound(s.requestMove(monToMove.FindStringSubmatch(held.Message)[1]))
 }
 
+// requestMove sets the annotation that asks the operator to replace a mon.
 func (s *simulation) requestMove(id string) error {
 	s.logf("move mon %s, as advised", id)
 	s.excused(monMovedByHand)
 	mon := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "rook-ceph-mon-" + id}}
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, names.MoveMonAnnotation)
-	return s.c.Patch(s.ctx, mon, client.RawPatch(types.MergePatchType, patch))
+	return s.client.Patch(s.ctx, mon, client.RawPatch(types.MergePatchType, patch))
 }

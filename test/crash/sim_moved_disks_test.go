@@ -17,12 +17,12 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// spareBay is the name that a disk has in another node.
+// spareBay is the device name that a disk gets when it is moved to another node.
 const spareBay = "sdz"
 
 // movedDisk is a disk that is in the spare bay of another node.
 type movedDisk struct {
-	// node and name are where it was.
+	// node and name are where it was, and to is the node that has it now.
 	node, name string
 	to         string
 }
@@ -42,7 +42,7 @@ func (s *simulation) moveDisk(pick int) error {
 	}
 	from, disk := s.sim.DiskOfOSD(o.uuid)
 	renamed := disk.Port != sim.PortOf(disk.Name)
-	if from == to || renamed || s.dead[to] || s.unschedulable[to] || s.unschedulable[from] {
+	if from == to || renamed || s.deadNodes[to] || s.unschedulable[to] || s.unschedulable[from] {
 		return nil
 	}
 
@@ -50,7 +50,7 @@ func (s *simulation) moveDisk(pick int) error {
 	return s.carry(o, to, spareBay)
 }
 
-// carry moves the disk of an OSD to the bay of a node that belongs to a device name.
+// carry moves the disk of an OSD to a node, into the bay with the device name name, and requests a rescan.
 func (s *simulation) carry(o osd, node, name string) error {
 	s.fault("move the disk of osd.%d to %s", o.id, node)
 	from, disk := s.sim.DiskOfOSD(o.uuid)
@@ -62,7 +62,8 @@ func (s *simulation) carry(o osd, node, name string) error {
 	return s.annotate(s.ctx, names.RescanAnnotation, fmt.Sprint(s.edits))
 }
 
-// returnDisk puts the moved disk, or the disk that has replaced it, back as soon as its OSD runs. Three hosts need it.
+// returnDisk puts the moved disk, or the disk that has replaced it, back as soon as its OSD runs. Otherwise a cluster of
+// three hosts could not get healthy.
 func (s *simulation) returnDisk() error {
 	for _, o := range s.osds() {
 		node, disk := s.sim.DiskOfOSD(o.uuid)
@@ -75,18 +76,25 @@ func (s *simulation) returnDisk() error {
 		if err := errors.Join(s.wait(2*time.Minute), s.idle()); err != nil {
 			return err
 		}
-		return errors.Join(s.checkCRUSHHosts(true), s.carry(o, home.node, home.name), s.idle())
+		return errors.Join(s.checkCRUSHHosts(matchOrReport), s.carry(o, home.node, home.name), s.idle())
 	}
 	return nil
 }
 
+// The values of checkCRUSHHosts' parameter.
+const (
+	mustMatch     = false
+	matchOrReport = true
+)
+
 // checkCRUSHHosts compares the CRUSH host of each running OSD with the node that has its disk. If mayBeReported is
 // true, the status may say instead that they differ, or that the OSD waits for its restart.
 func (s *simulation) checkCRUSHHosts(mayBeReported bool) error {
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		return err
 	}
+
 	tree, treeErr := cephosd.New(s.ceph).Tree(s.ctx)
 	reported := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCRUSHHostMismatch) != nil
 	if treeErr != nil || s.excused(crushHostUnsafe.when(reported && mayBeReported)) {
@@ -111,6 +119,7 @@ func (s *simulation) checkCRUSHHosts(mayBeReported bool) error {
 			return fmt.Errorf("rule crush-host: %s runs on %s and is in CRUSH host %s\n%s", name, node, buckets[name], s.conditions())
 		}
 	}
+
 	if reported {
 		return errors.New("rule crush-host: the status reports a mismatch that has ended")
 	}
@@ -124,6 +133,7 @@ func moveToFirstNode(t *testing.T, sh shape) (*simulation, osd) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	all := s.osds()
 	o := all[slices.IndexFunc(all, func(o osd) bool { return spec.HostOf(o.Deployment) == s.node(sh.Nodes) })]
 
@@ -136,9 +146,9 @@ func moveToFirstNode(t *testing.T, sh shape) (*simulation, osd) {
 	return s, o
 }
 
-// mismatch returns the message of the condition CRUSHHostMismatch, or "".
-func (s *simulation) mismatch() string {
-	cl, err := s.get(s.ctx)
+// crushMismatch returns the message of the condition CRUSHHostMismatch, or "".
+func (s *simulation) crushMismatch() string {
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -149,35 +159,38 @@ func (s *simulation) mismatch() string {
 }
 
 func TestMovedDiskJoinsTheCRUSHHostOfItsNode(t *testing.T) {
-	s, _ := moveToFirstNode(t, shape{3, "raw, one disk", "size 3"})
-	if err := s.checkCRUSHHosts(false); err != nil {
+	s, _ := moveToFirstNode(t, shape{Nodes: 3, OSDs: "raw, one disk", Pool: "size 3"})
+	if err := s.checkCRUSHHosts(mustMatch); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestMovedDiskJoinsTheZoneOfItsNode(t *testing.T) {
 	testlevel.Slow(t)
-	s, o := moveToFirstNode(t, shape{3, "encrypted, zones", "size 3"})
+	s, o := moveToFirstNode(t, shape{Nodes: 3, OSDs: "encrypted, zones", Pool: "size 3"})
 	tree, err := cephosd.New(s.ceph).Tree(s.ctx)
 	if got := tree.Location(o.id); err != nil || got["zone"] != "z1" || got["host"] != s.node(1) {
 		t.Errorf("osd.%d is at %v, error %v; want it in zone z1 and host %s", o.id, got, err, s.node(1))
 	}
 }
 
+// If a moved OSD left its CRUSH host, the remaining disk there would have to hold that host's copies. While they do not fit,
+// the OSD stays in its old CRUSH host and the status says so.
 func TestMovedDiskWaitsUntilItsOldHostHasRoom(t *testing.T) {
-	s, o := moveToFirstNode(t, shape{3, "raw, well filled", "size 3"})
+	s, o := moveToFirstNode(t, shape{Nodes: 3, OSDs: "raw, well filled", Pool: "size 3"})
 	for _, want := range []string{"redundancy is lower than Ceph reports", "above the nearfull ratio", fmt.Sprintf("osd.%d stays", o.id)} {
-		if !strings.Contains(s.mismatch(), want) {
-			t.Errorf("the condition says %q, want it to contain %q", s.mismatch(), want)
+		if !strings.Contains(s.crushMismatch(), want) {
+			t.Errorf("the condition says %q, want it to contain %q", s.crushMismatch(), want)
 		}
 	}
-	if s.checkCRUSHHosts(false) == nil {
+
+	if s.checkCRUSHHosts(mustMatch) == nil {
 		t.Fatal("the OSD has left its CRUSH host, whose other disk cannot hold the data")
 	}
 
 	// The advice is to add a disk to the node that has lost one.
 	s.sim.AddDisk(s.node(3), "sdy")
-	if err := errors.Join(s.annotate(s.ctx, names.RescanAnnotation, "added"), s.wait(15*time.Minute), s.idle(), s.checkCRUSHHosts(false)); err != nil {
+	if err := errors.Join(s.annotate(s.ctx, names.RescanAnnotation, "added"), s.wait(15*time.Minute), s.idle(), s.checkCRUSHHosts(mustMatch)); err != nil {
 		t.Errorf("%v\n%s", err, s.conditions())
 	}
 }

@@ -91,7 +91,7 @@ func (s *simulation) deleteData() error {
 	// A replacement gives the same advice when it refuses a drain, and must not excuse itself with that.
 	requested := slices.ContainsFunc(s.osds(), func(o osd) bool { return o.mayLoseACopy() || spec.Replacing(o.Annotations) })
 	advisedForBackfill := s.anyPG("toofull") && strings.Contains(s.conditions(), "delete data")
-	advised := advisedForBackfill || strings.Contains(s.mismatch(), "delete data")
+	advised := advisedForBackfill || strings.Contains(s.crushMismatch(), "delete data")
 	if s.excused(dataDeleted.when(advised && !requested)) {
 		s.logf("delete half of the data, as advised")
 		s.volumeBytes /= 2
@@ -119,15 +119,17 @@ func (s *simulation) confirmation(o osd, op spec.Operation) string {
 	return op.Confirmation(o.id)
 }
 
+// mayLoseACopy reports whether the OSD's request has the user's consent to run with one copy fewer.
 func (o osd) mayLoseACopy() bool { return spec.ConsentOf(o.Annotations, o.id) == spec.OneCopyFewer }
 
+// inPlace reports whether the operator has decided to replace the OSD without draining it first.
 func (o osd) inPlace() bool {
 	accepted, _ := spec.AcceptedOf(o.Annotations)
 	return accepted.InPlace
 }
 
 // lostDisk reports whether the OSD will never run on its old disk again.
-func (s *simulation) lostDisk(o osd) bool { return s.deadDisks[o.uuid] || s.pulled[o.uuid] }
+func (s *simulation) lostDisk(o osd) bool { return s.deadDisks[o.uuid] || s.pulledDisks[o.uuid] }
 
 // givenUp reports whether the OSD's disk has been or may be pulled without a drain.
 func (s *simulation) givenUp(o osd) bool {
@@ -136,26 +138,30 @@ func (s *simulation) givenUp(o osd) bool {
 	}
 	m, err := cephosd.New(s.ceph).Dump(s.ctx)
 	current, _ := m.Find(o.id)
-	return s.pulled[o.uuid] && (err != nil || current.UUID == o.uuid)
+	return s.pulledDisks[o.uuid] && (err != nil || current.UUID == o.uuid)
 }
 
-// swapSuffices reports whether swapping the OSD's disk must replace it without a command. After a cancellation,
-// during the node's maintenance, or while another disk is due, the status may give the command instead. So it does without
-// serial numbers. And where the new disk has the old one's serial number, so it does for an OSD that an update may have broken.
+// swapSuffices reports whether swapping the OSD's disk must replace it without a command. That needs replaceSwappedDisks, serial
+// numbers, and a disk that is itself at fault. Even then the status may give the command instead:
+//   - after the user has cancelled a request for the OSD
+//   - during the maintenance of its node
+//   - while another disk is due for a swap too
+//   - if disks have the serial number of their slot, and an unfinished update may be what has broken the OSD
 func (s *simulation) swapSuffices(o osd) bool {
 	if !s.shape.has(swapIsRequest) || s.shape.has(noSerials) || o.uuid == s.swaps.damaged {
 		return false
 	}
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		s.t.Fatal(err)
 	}
+
 	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDiskSwapped)
 	advised := c != nil && regexp.MustCompile(fmt.Sprintf("osd replace %d(`| --with )", o.id)).MatchString(c.Message)
 	otherIsDue := slices.ContainsFunc(s.osds(), func(other osd) bool {
 		sameHost := spec.HostOf(other.Deployment) == spec.HostOf(o.Deployment)
 		due := !slices.Contains(s.ceph.RunningOSDs(), other.id) || other.Annotations[names.ReplaceAnnotation] != ""
-		return !s.pulled[other.uuid] && (s.deadDisks[other.uuid] || sameHost && due)
+		return !s.pulledDisks[other.uuid] && (s.deadDisks[other.uuid] || sameHost && due)
 	})
 	mayBeTheUpdate := s.shape.has(slotSerials) && o.updateIsUnfinished()
 	held := otherIsDue || mayBeTheUpdate || s.cancelled[o.uuid] || cl.Annotations[names.NodeMaintenanceAnnotation] == spec.HostOf(o.Deployment)
@@ -178,23 +184,24 @@ func (v survey) canReplaceInPlace(o osd) bool {
 			return false
 		}
 	}
+
 	if v.lostDisk(o) {
 		return true
 	}
 
 	// A working disk is given up only while nothing else is away.
-	undisturbed := len(v.dead)+len(v.unschedulable) == 0 && len(v.inQuorum) == v.monCount
+	undisturbed := len(v.deadNodes)+len(v.unschedulable) == 0 && len(v.inQuorum) == v.monCount
 	return (o.mayLoseACopy() || v.awaitsConsent(o)) && undisturbed && len(states) == 1 && states["active+clean"] > 0
 }
 
 // deleteKeptPVCs deletes the old PVCs of OSDs that were replaced in place, as the guide says to once all PGs are clean.
 func (s *simulation) deleteKeptPVCs() error {
 	var pvcs corev1.PersistentVolumeClaimList
-	err := s.c.List(s.ctx, &pvcs, client.HasLabels{names.DeviceSetLabel})
+	err := s.client.List(s.ctx, &pvcs, client.HasLabels{names.DeviceSetLabel})
 	for _, pvc := range pvcs.Items {
 		if pvc.Labels[names.DeviceSetPVCIDLabel] == "" && s.replacedInPlace {
 			s.logf("delete the kept PVC %s", pvc.Name)
-			err = errors.Join(err, s.c.Delete(s.ctx, &pvc), s.idle())
+			err = errors.Join(err, s.client.Delete(s.ctx, &pvc), s.idle())
 		}
 	}
 	return err
@@ -203,14 +210,34 @@ func (s *simulation) deleteKeptPVCs() error {
 // Every history ends with a swap of the lost disks, after which all PGs must be clean.
 func TestSwappedDiskRestoresAllCopies(t *testing.T) {
 	testlevel.Slow(t)
-	deadDisk := []event{{"container statuses", 0, 0}, {"dead disk", 1, 4}, {"API errors", 3, 2}, {"expect progress", 0, 0}}
+	deadDisk := []event{
+		{Kind: "container statuses"},
+		{Kind: "dead disk", Pick: 1, Rounds: 4},
+		{Kind: "API errors", Pick: 3, Rounds: 2},
+		{Kind: "expect progress"},
+	}
+
 	for name, h := range map[string]history{
-		"with a command":        {shape{3, "raw, one disk", "size 3"}, 20, 1, deadDisk},
-		"without a command":     {shape{3, "shared metadata device, one disk, swap is the request", "size 3"}, 20, 1, deadDisk},
-		"two well filled disks": {shape{3, "encrypted, well filled, swap is the request", "size 3"}, 0, 1, deadDisk},
-		"a working disk during an upgrade": {shape{3, "encrypted, one disk", "size 3"}, 20, 2, []event{
-			{"upgrade", 0, 4}, {"replace", 0, 8}, {"crash", 0, 8}, {"swap", 0, 4}, {"replace", 1, 8}, {"expect progress", 0, 0},
-		}},
+		"with a command":    {shape{Nodes: 3, OSDs: "raw, one disk", Pool: "size 3"}, 20, 1, deadDisk},
+		"without a command": {shape{Nodes: 3, OSDs: "shared metadata device, one disk, swap is the request", Pool: "size 3"}, 20, 1, deadDisk},
+		"two well filled disks": {
+			shape:  shape{Nodes: 3, OSDs: "encrypted, well filled, swap is the request", Pool: "size 3"},
+			Order:  1,
+			Events: deadDisk,
+		},
+		"a working disk during an upgrade": {
+			shape: shape{Nodes: 3, OSDs: "encrypted, one disk", Pool: "size 3"},
+			Lag:   20,
+			Order: 2,
+			Events: []event{
+				{Kind: "upgrade", Rounds: 4},
+				{Kind: "replace", Rounds: 8},
+				{Kind: "crash", Rounds: 8},
+				{Kind: "swap", Rounds: 4},
+				{Kind: "replace", Pick: 1, Rounds: 8},
+				{Kind: "expect progress"},
+			},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if log, err := h.play(t); err != nil {

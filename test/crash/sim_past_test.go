@@ -6,7 +6,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
-// pastFailures are shrunk histories, each of which fails without its fix.
+// pastFailures are shrunk histories, each of which fails without its fix. They are pasted as history.String prints them:
+//
+//	{shape{Nodes, OSDs, Pool}, Lag, Order, []event{{Kind, Pick, Rounds}, ...}}
+//
+// The numbers come from a random search and have no meaning of their own. Changing one may keep a history from reproducing its failure.
 var pastFailures = map[string]history{
 	"an OSD map with a bare inf": {shape{3, "raw, Ceph 19", "filesystem"}, 0, 0, []event{
 		{"replace", 0, 8}, {"upgrade", 0, 8},

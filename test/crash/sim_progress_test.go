@@ -35,9 +35,9 @@ const (
 	maxProgressRounds = 1500
 )
 
-// task is unfinished work.
+// A task is unfinished work that the operator owes: a drain, the update of one daemon, a change of the mons, or a replacement.
 type task struct {
-	// what begins with the rule, and changes when the task advances.
+	// what is the message for a stall, and begins with "rule NAME:". It also identifies the task: a new text counts as progress.
 	what string
 	// excuse says why it may wait. Without one, it must advance within limit.
 	excuse excuse
@@ -47,7 +47,8 @@ type task struct {
 // possible reports whether Ceph and the nodes allow the task now.
 func (t task) possible() bool { return t.excuse == "" }
 
-// expectProgress is the liveness mode. Faults stay, nobody follows advice, and yet:
+// expectProgress checks that the operator finishes its tasks while the faults last. The user only swaps disks and gives the
+// consent to one copy fewer. The rules are:
 //
 //	drain-ends        a drain ends if ok-to-stop accepts the node and a quorum remains
 //	update-ends       an update reaches every daemon that can run and that Ceph can spare
@@ -60,6 +61,7 @@ func (s *simulation) expectProgress(int) error {
 	if err := s.endHolds(); err != nil {
 		return err
 	}
+
 	var before []task
 	var clocks taskClocks
 	advanced := s.operator.Now()
@@ -68,7 +70,11 @@ func (s *simulation) expectProgress(int) error {
 		if err != nil {
 			return err
 		}
-		if busy && rounds%40 != 39 || s.round <= max(s.apiErrors, s.cephErrors) {
+
+		// Survey the cluster when it is quiet, or every 40th round if it never is, and only once the requests succeed again.
+		surveyIsDue := !busy || rounds%40 == 39
+		requestsFail := s.round <= max(s.apiErrorsUntil, s.cephErrorsUntil)
+		if !surveyIsDue || requestsFail {
 			continue
 		}
 		if err := errors.Join(s.swap(0), s.consentAgain()); err != nil {
@@ -86,6 +92,8 @@ func (s *simulation) expectProgress(int) error {
 		if len(tasks) == 0 {
 			return nil
 		}
+
+		// No clock is overdue. So if nothing has changed for stallLimit, the remaining tasks are excused.
 		if starting || !slices.Equal(tasks, before) {
 			before = tasks
 			advanced = s.operator.Now()
@@ -98,6 +106,7 @@ func (s *simulation) expectProgress(int) error {
 			}
 			return nil
 		}
+
 		if starting {
 			s.skip(slowStart / 3)
 		} else {
@@ -107,13 +116,14 @@ func (s *simulation) expectProgress(int) error {
 	return fmt.Errorf("rule tasks-end: the tasks keep changing and do not end: %v\n%s", before, s.conditions())
 }
 
-// partWay runs until a share of the current tasks, which pick selects, has advanced, or none has for a minute.
+// partWay runs until at most pick percent of the current tasks are left, or none has advanced for a minute.
 func (s *simulation) partWay(pick int) error {
-	const patience = 12
+	const patience = 12 // rounds, which make a minute
 	v, err := s.survey()
 	if err != nil {
 		return err
 	}
+
 	left := v.tasks()
 	goal := len(left) * pick / 100
 	for rounds := 0; len(left) > goal && rounds < patience; rounds++ {
@@ -133,22 +143,22 @@ func (s *simulation) partWay(pick int) error {
 	return nil
 }
 
-// endHolds withdraws what the user has done to hold the cluster, and leaves at most one dead node, two drains and a
-// minority of crashed mons.
+// endHolds ends a stop of the cluster and reverts broken edits, because those may hold any task. It also leaves at most one dead
+// node, two drains and a minority of crashed mons.
 func (s *simulation) endHolds() error {
 	s.repairMons()
-	for len(s.dead) > 1 {
-		s.power(sorted(s.dead)[0], true)
+	for len(s.deadNodes) > 1 {
+		s.boot(sorted(s.deadNodes)[0])
 	}
-	for len(s.cordoned) > 2 {
-		if err := s.cordon(sorted(s.cordoned)[0], false); err != nil {
+	for len(s.draining) > 2 {
+		if err := s.uncordon(sorted(s.draining)[0]); err != nil {
 			return err
 		}
 	}
 	return errors.Join(s.start(), s.revert(0))
 }
 
-// survey is the true state of a cluster.
+// A survey is the true state of the cluster at one moment, from the fake Ceph and the simulated nodes. The tasks follow from it.
 type survey struct {
 	*simulation
 	cluster *cephv1.CephCluster
@@ -160,18 +170,21 @@ type survey struct {
 	pods []*corev1.Pod
 	// evicted are the pods of daemons that stay terminating on a dead node.
 	evicted []*corev1.Pod
-	// deadCanary has the types of which the only updated daemon has died by itself. Nobody can tell that from a bad update.
+	// deadCanary holds the types of daemons whose canary, the only one that has the update so far, has died for another reason.
+	// Nobody can tell that from a bad update.
 	deadCanary map[string]bool
 }
 
+// survey clears the flags noup and norecover, and then takes a survey.
 func (s *simulation) survey() (survey, error) {
 	// The user can clear Ceph's flags only once it has a quorum.
-	flagErr := s.flags("osd unset", "noup", "norecover")
+	flagErr := s.changeFlags("osd unset", "noup", "norecover")
 	var pods corev1.PodList
-	cl, err := s.get(s.ctx)
-	if err = errors.Join(err, flagErr, s.c.List(s.ctx, &pods, client.UnsafeDisableDeepCopy)); err != nil {
+	cl, err := s.getCluster(s.ctx)
+	if err = errors.Join(err, flagErr, s.client.List(s.ctx, &pods, client.UnsafeDisableDeepCopy)); err != nil {
 		return survey{}, err
 	}
+
 	v := survey{simulation: s, cluster: cl}
 	for i := range pods.Items {
 		p := &pods.Items[i]
@@ -180,10 +193,11 @@ func (s *simulation) survey() (survey, error) {
 		case !isDaemon || p.Spec.NodeName == "" || kube.PodEnded(p):
 		case p.DeletionTimestamp == nil:
 			v.pods = append(v.pods, p)
-		case s.dead[p.Spec.NodeName]:
+		case s.deadNodes[p.Spec.NodeName]:
 			v.evicted = append(v.evicted, p)
 		}
 	}
+
 	if v.deadCanary, err = v.findDeadCanaries(); err != nil {
 		return v, err
 	}
@@ -195,11 +209,13 @@ func (s *simulation) survey() (survey, error) {
 	return v, err
 }
 
+// findDeadCanaries computes survey.deadCanary.
 func (v survey) findDeadCanaries() (map[string]bool, error) {
 	var list appsv1.DeploymentList
-	err := v.c.List(v.ctx, &list, client.UnsafeDisableDeepCopy)
+	err := v.client.List(v.ctx, &list, client.UnsafeDisableDeepCopy)
 	// A key rotation is an update of its own.
 	groupOf := func(pod metav1.ObjectMeta) string { return pod.Labels["app"] + pod.Annotations[spec.CephxAnnotation] }
+	// updated holds the IDs of the daemons that a rollout has restarted with the newest edit, by group.
 	updated := map[string][]string{}
 	// sameEdits narrows updated to the daemons that also have the same image and network.
 	sameEdits := map[string][]string{}
@@ -218,9 +234,10 @@ func (v survey) findDeadCanaries() (map[string]bool, error) {
 			sameEdits[group] = append(sameEdits[group], d.Spec.Template.Labels["ceph_daemon_id"])
 		}
 	}
+
 	dead := map[string]bool{}
 	for _, p := range v.pods {
-		diedByItself := !v.sim.CanRun(p) && !v.dead[p.Spec.NodeName] && p.Annotations[sim.BrokenAnnotation] == ""
+		diedByItself := !v.sim.CanRun(p) && !v.deadNodes[p.Spec.NodeName] && p.Annotations[sim.BrokenAnnotation] == ""
 		isAlone := slices.Equal(sameEdits[groupOf(p.ObjectMeta)+editsOf(p.Spec)], []string{podID(p)})
 		if diedByItself && isAlone {
 			dead[podType(p)] = true
@@ -228,7 +245,7 @@ func (v survey) findDeadCanaries() (map[string]bool, error) {
 	}
 
 	// A template can also take a node down. The operator suspects that if a node dies with all OSDs that have the template.
-	for node := range v.dead {
+	for node := range v.deadNodes {
 		var lost []string
 		for _, o := range v.osds() {
 			if spec.HostOf(o.Deployment) == node {
@@ -267,9 +284,10 @@ func (v survey) isMonInQuorum(p *corev1.Pod) bool {
 func (v survey) isCrashingMon(p *corev1.Pod) bool { return podType(p) == "mon" && !v.sim.CanRun(p) }
 
 // takesPods reports whether a new pod could start on a node.
-func (v survey) takesPods(node string) bool { return !v.dead[node] && !v.unschedulable[node] }
+func (v survey) takesPods(node string) bool { return !v.deadNodes[node] && !v.unschedulable[node] }
 
-// whyNeeded returns no excuse if a quorum remains without the pods, and ok-to-stop accepts their OSDs.
+// whyNeeded returns the excuse for not stopping the pods. There is none if a quorum remains without them, ok-to-stop accepts their
+// OSDs, and neither offline PGs nor a maintenance stand in the way.
 func (v survey) whyNeeded(pods ...*corev1.Pod) excuse {
 	mons := len(v.inQuorum)
 	var osds []int
@@ -281,6 +299,7 @@ func (v survey) whyNeeded(pods ...*corev1.Pod) excuse {
 			osds = append(osds, id)
 		}
 	}
+
 	if 2*mons <= v.monCount {
 		return cannotSpare
 	}
@@ -294,6 +313,7 @@ func (v survey) whyNeeded(pods ...*corev1.Pod) excuse {
 	return cmp.Or(cannotSpare.when(err != nil || !answer.OK), dataOffline.when(offline), inMaintenance.when(v.maintenanceHolds(pods[0].Spec.NodeName)))
 }
 
+// anyPG reports whether the state of any PG contains part.
 func (s *simulation) anyPG(part string) bool {
 	for state := range s.pgStates() {
 		if strings.Contains(state, part) {
@@ -317,14 +337,15 @@ func (v survey) maintenanceHolds(node string) bool {
 	})
 }
 
+// drainTasks has a task for each draining node that still has a daemon.
 func (v survey) drainTasks() (tasks []task) {
-	for _, node := range sorted(v.cordoned) {
+	for _, node := range sorted(v.draining) {
 		left := v.podsWhere(func(p *corev1.Pod) bool { return p.Spec.NodeName == node })
 		var daemons []string
 		for _, p := range left {
 			// Without managePodBudgets, the mons and OSDs must not even wait for Ceph.
 			if v.shape.has(noBudgets) && slices.Contains([]string{"mon", "osd"}, podType(p)) {
-				tasks = append(tasks, task{"rule drain-ends: a drain waits although budgets are off: " + podDaemon(p), "", drainStallLimit})
+				tasks = append(tasks, task{what: "rule drain-ends: a drain waits although budgets are off: " + podDaemon(p), limit: drainStallLimit})
 			}
 			daemons = append(daemons, podDaemon(p))
 		}
@@ -354,12 +375,14 @@ func (v survey) awaitsTimeout(node string) bool {
 // upgradeRank orders the types of daemons as Ceph's upgrade notes do.
 var upgradeRank = map[string]int{"mon": 0, "mgr": 1, "osd": 2, "mds": 3, "rgw": 3}
 
+// updateTasks has a task for each daemon with a broken template, and for each that can run and has an old image or edit.
 func (v survey) updateTasks() (tasks []task) {
 	oldImage := func(p *corev1.Pod) bool { return p.Spec.Containers[0].Image != v.cluster.Spec.CephVersion.Image }
 	leaving := map[string]bool{}
 	for _, o := range v.osds() {
 		leaving[fmt.Sprint("osd.", o.id)] = spec.Replacing(o.Annotations)
 	}
+
 	isDue := func(p *corev1.Pod) bool {
 		broken := p.Annotations[sim.BrokenAnnotation] != ""
 		oldEdit := p.Annotations[editAnnotation] != v.cluster.Spec.Annotations[cephv1.KeyType(podType(p))][editAnnotation]
@@ -401,7 +424,7 @@ func (v survey) updateTasks() (tasks []task) {
 				return o != p && podType(o) == "osd" && isDue(o) && v.sim.CanRun(o) && v.sameDomain(o, p) && v.whyNeeded(o) == cannotSpare
 			}))
 		}
-		tasks = append(tasks, task{fmt.Sprintf("rule update-ends: an update does not reach each %s: %s is outdated", podType(p), podDaemon(p)), why, stallLimit})
+		tasks = append(tasks, task{what: fmt.Sprintf("rule update-ends: an update does not reach each %s: %s is outdated", podType(p), podDaemon(p)), excuse: why, limit: stallLimit})
 	}
 	return tasks
 }
@@ -437,45 +460,52 @@ func (v survey) awaitsMon() bool {
 	})
 }
 
+// monTasks demands the mons' count and placement, and after those their volumes and network.
 func (v survey) monTasks() []task {
 	excluded := nodeWithoutMons(v.cluster)
 	hosts := map[string]bool{}
 	for _, p := range v.podsWhere(v.isMonInQuorum) {
 		hosts[p.Spec.NodeName] = true
 	}
+
 	count := v.cluster.Spec.Mon.Count
 	usable := slices.DeleteFunc(v.nodes(), func(node string) bool { return node == excluded || !hosts[node] && !v.takesPods(node) })
+
+	// With the right count and placement, only the volumes and the network may be left to change.
 	if len(hosts) == count && v.monCount == count && !hosts[excluded] {
 		return v.moveTasks(usable)
 	}
 	if len(hosts) == count && v.monCount == count && v.excused(moveGivenUp.when(v.moveMayHaveFailed())) {
 		return nil
 	}
+
 	if usesHostNetwork(v.cluster) { // a mon that crashes keeps the ports and the address of its node
 		for _, p := range v.podsWhere(v.isCrashingMon) {
 			usable = slices.DeleteFunc(usable, func(node string) bool { return node == p.Spec.NodeName && p.Spec.HostNetwork })
 		}
 	}
+
 	// Maintenance is the user's request to wait for a node's mon.
 	awaited := v.cluster.Annotations[names.NodeMaintenanceAnnotation]
 	held := awaited != "" && !hosts[awaited] && len(v.inQuorum) < v.monCount
 	what := fmt.Sprintf("rule mons-converge: the mons do not reach their count and placement: %v of %d are in quorum on %v, want %d on %v",
 		v.inQuorum, v.monCount, sorted(hosts), count, usable)
 	why := cmp.Or(noNodeForMon.when(len(usable) < count), inMaintenance.when(held), deadCanary.when(v.deadCanary["mon"]))
-	return []task{{what, why, stallLimit}}
+	return []task{{what: what, excuse: why, limit: stallLimit}}
 }
 
+// replacementTasks has a task for each OSD that is being replaced or removed, or should be.
 func (v survey) replacementTasks() (tasks []task) {
 	for _, o := range v.osds() {
 		requested := cmp.Or(o.Annotations[names.ReplaceAnnotation], o.Annotations[names.RemoveAnnotation]) != ""
-		requested = requested || v.pulled[o.uuid] && v.swapSuffices(o)
+		requested = requested || v.pulledDisks[o.uuid] && v.swapSuffices(o)
 		expired := strings.Contains(o.Annotations[names.ReplaceRefusedAnnotation], "RequestTooOld")
 		if !spec.Replacing(o.Annotations) && (!requested || expired) {
 			continue
 		}
 		// A restore of etcd can make a replacement forget the OSD that it has prepared. A person must then vouch for that OSD.
 		current, found := v.osdMap.Find(o.id)
-		if v.excused(forgottenOSD.when(v.restored && found && current.UUID != o.uuid && !current.Is("destroyed"))) {
+		if v.excused(forgottenOSD.when(v.etcdRestored && found && current.UUID != o.uuid && !current.Is("destroyed"))) {
 			continue
 		}
 		nodeWorks := v.takesPods(spec.HostOf(o.Deployment))
@@ -493,13 +523,13 @@ func (v survey) replacementTasks() (tasks []task) {
 		case hostInMaintenance && v.replacementSays(o, "is not known to be dead: node"):
 			why = inMaintenance
 		case !v.canReplaceInPlace(o):
-			refusedForWidePool := v.undersized && v.replacementSays(o, "pool "+widePool)
+			refusedForWidePool := v.widePoolUndersized && v.replacementSays(o, "pool "+widePool)
 			why = cmp.Or(dataOffline.when(v.anyPG("stale")), nowhereToDrain.when(!v.canEmpty(o.id)), poolTooWide.when(refusedForWidePool))
 		case v.isDeadCanary(o) && !o.mayLoseACopy():
 			// The disk may be intact, so its copy is given up only with the consent that the status asks for.
 			why = deadCanary.when(!v.canEmpty(o.id) && v.replacementSays(o, "--one-copy-fewer"))
 		}
-		tasks = append(tasks, task{fmt.Sprintf("rule replacement-ends: a replacement or removal does not end: osd.%d", o.id), why, stallLimit})
+		tasks = append(tasks, task{what: fmt.Sprintf("rule replacement-ends: a replacement or removal does not end: osd.%d", o.id), excuse: why, limit: stallLimit})
 	}
 	return tasks
 }
@@ -520,7 +550,7 @@ func (v survey) replacementSays(o osd, text string) bool {
 // isDeadCanary reports whether an OSD has lost its disk, and is the only one that an unfinished update has restarted or repaired.
 func (v survey) isDeadCanary(o osd) bool {
 	// No update makes a serial number disappear.
-	if v.pulled[o.uuid] && !v.shape.has(noSerials) && !v.shape.has(slotSerials) && !v.shape.onPVCs() {
+	if v.pulledDisks[o.uuid] && !v.shape.has(noSerials) && !v.shape.has(slotSerials) && !v.shape.onPVCs() {
 		return false
 	}
 
@@ -528,6 +558,7 @@ func (v survey) isDeadCanary(o osd) bool {
 	return v.lostDisk(o) && len(restarted) == 1 && restarted[0].id == o.id
 }
 
+// updateIsUnfinished reports whether a rollout has restarted or repaired the OSD, and its Deployment still records that.
 func (o osd) updateIsUnfinished() bool {
 	return rollout.Stopped(o.Deployment) || rollout.Repaired(o.Deployment)
 }
@@ -536,11 +567,11 @@ func (o osd) updateIsUnfinished() bool {
 func (v survey) canMove(o osd) bool {
 	var nodes corev1.NodeList
 	var pods corev1.PodList // unlike v.pods, also the terminating ones
-	if err := errors.Join(v.c.List(v.ctx, &nodes), v.c.List(v.ctx, &pods, client.MatchingLabels{names.OSDIDLabel: strconv.Itoa(o.id)})); err != nil {
+	if err := errors.Join(v.client.List(v.ctx, &nodes), v.client.List(v.ctx, &pods, client.MatchingLabels{names.OSDIDLabel: strconv.Itoa(o.id)})); err != nil {
 		v.t.Fatal(err)
 	}
 
-	stuck := slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return v.dead[p.Spec.NodeName] && !kube.PodEnded(&p) })
+	stuck := slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return v.deadNodes[p.Spec.NodeName] && !kube.PodEnded(&p) })
 	affinity := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: o.Spec.Template.Spec})
 	return !stuck && slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool {
 		fits, _ := affinity.Match(&n)

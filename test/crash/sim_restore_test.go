@@ -35,6 +35,8 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/operator"
 )
 
+// This file simulates the loss of Kubernetes, and the restore of the cluster with the plugin.
+
 func init() { cli.Parallel = 1 }
 
 // loseKubernetes is the kind of a history's last event, which happens once the cluster has converged. With an odd Pick,
@@ -49,6 +51,7 @@ func (h history) sometimesRestored(seed int) history {
 	return h
 }
 
+// splitRestore separates a final loseKubernetes from the other events. restore plays it, or does nothing if there is none.
 func (s *simulation) splitRestore(events []event) (others []event, restore func() error) {
 	last := len(events) - 1
 	if last < 0 || events[last].Kind != loseKubernetes {
@@ -62,6 +65,7 @@ func (s *simulation) splitRestore(events []event) (others []event, restore func(
 	}
 }
 
+// restoreLatestBackup takes a backup, erases Kubernetes, and restores the cluster. For pick, see administrator.restore.
 func (s *simulation) restoreLatestBackup(pick int) error {
 	if err := errors.Join(s.scheduleBackups(0), s.wait(settle), s.idle()); err != nil {
 		return err
@@ -70,19 +74,22 @@ func (s *simulation) restoreLatestBackup(pick int) error {
 	if err != nil {
 		return err
 	}
-	// As if the pool had got any third replica after the backup.
+
+	// Pretend that the pool got its third replica only after the backup. The restore must not shrink it again.
 	if p := archive.Find("CephBlockPool", s.ns, "p"); p != nil {
-		_ = unstructured.SetNestedField(p.Object, int64(2), "spec", "replicated", "size") // it has one
+		_ = unstructured.SetNestedField(p.Object, int64(2), "spec", "replicated", "size") // cannot fail: the pool has spec.replicated
 	}
 	before, err := s.survivors()
 	if err != nil {
 		return err
 	}
-	admin := &administrator{Plugin: &plugin.Plugin{Client: s.c}, s: s}
+
+	admin := &administrator{Plugin: &plugin.Plugin{Client: s.client}, s: s}
 	admin.store = wire.FoundStore{FSID: archive.FSID, Members: s.ceph.RunningMons(), Epoch: uint64(archive.OSDMap.Epoch), Version: 100}
 	if err := s.eraseKubernetes(); err != nil {
 		return err
 	}
+
 	if err := admin.restore(archive, pick); err != nil {
 		return err
 	}
@@ -97,14 +104,16 @@ func (s *simulation) checkRestored(before string) error {
 			return err
 		}
 	}
+
 	if err := s.healthy(); err != nil {
 		return err
 	}
-	s.inv.blocked = true
+	s.inv.inUse = true
 	s.inv.deleting = false
 	if err := s.steady(); err != nil {
 		return err
 	}
+
 	after, err := s.survivors()
 	if err == nil && after != before {
 		return fmt.Errorf("the restore has left\n%s\nwant\n%s", after, before)
@@ -120,6 +129,7 @@ func (s *simulation) survivors() (string, error) {
 	for _, o := range osds.OSDs {
 		fmt.Fprintln(&b, "osd", o.ID, o.UUID)
 	}
+
 	for _, p := range pools {
 		fmt.Fprintln(&b, "pool", p.Name, p.ID, "size", p.Size, p.MinSize, "rule", p.CrushRule)
 	}
@@ -141,15 +151,16 @@ func (s *simulation) eraseKubernetes() error {
 	s.store.Restore(empty, "Node")
 	s.operator.Restart()
 	// Objects and the quorum may be absent, but no disk may change.
-	s.inv.blocked = false
+	s.inv.inUse = false
 	s.inv.deleting = true
-	s.inv.confirmed = false
+	s.inv.cleanupConfirmed = false
 	return s.idle()
 }
 
 var errInterrupted = errors.New("interrupted")
 
-// administrator runs package recovery in the simulation, whose time passes while the command waits.
+// administrator is the user who runs the plugin's restore. It stands in for the pods and tools that the command uses, and runs
+// rounds of the simulation while the command waits.
 type administrator struct {
 	*plugin.Plugin
 	s *simulation
@@ -157,13 +168,15 @@ type administrator struct {
 	store wire.FoundStore
 	// keys is the identity in these stores.
 	keys identity.Identity
-	// interruptAt begins the line of progress after which the next write fails.
+	// interruptAt begins the line of progress that sets interrupted. From then on, every patch fails.
 	interruptAt string
 	interrupted bool
 	// onProgress, if set, is called with each line of progress.
 	onProgress func(string)
 }
 
+// restore runs the restore from an archive, or with nil from the disks alone. With an odd pick, a first attempt is interrupted
+// at the step that pick selects, and aborted.
 func (a *administrator) restore(archive *backup.Archive, pick int) error {
 	s := a.s
 	env := a.RecoveryEnv(plugin.Target{Namespace: s.ns, Explicit: true})
@@ -174,6 +187,7 @@ func (a *administrator) restore(archive *backup.Archive, pick int) error {
 	env.Volumes = func(ctx context.Context, _ string, q provisioned.Query) ([]provisioned.Volume, error) {
 		return provisioned.List(ctx, s.ceph, q)
 	}
+
 	if archive == nil {
 		env.Connect = a.logIn
 	}
@@ -185,6 +199,7 @@ func (a *administrator) restore(archive *backup.Archive, pick int) error {
 	})
 	options := plan.Options{Confirm: monrepair.ConfirmRestore}
 	if pick%2 == 1 {
+		// Lines of progress begin with the number of their step, as in "[2/".
 		a.interruptAt = among(pick/2, "[2/", "[4/", "[7/")
 		if _, err := restore.Run(s.ctx, env, archive, options); !errors.Is(err, errInterrupted) {
 			return errors.Join(errors.New("the restore has ended before its interruption"), err)
@@ -202,11 +217,13 @@ func (a *administrator) restore(archive *backup.Archive, pick int) error {
 			return err
 		}
 	}
+
 	done, err := restore.Run(s.ctx, env, archive, options)
 	s.logf("%v", done)
 	return cmp.Or(err, done.Err())
 }
 
+// Progress logs a line of the command's progress, and triggers interruptAt and onProgress.
 func (a *administrator) Progress(format string, args ...any) {
 	a.s.logf("  "+format, args...)
 	if a.interruptAt != "" && strings.HasPrefix(fmt.Sprintf(format, args...), a.interruptAt) {
@@ -219,6 +236,7 @@ func (a *administrator) Progress(format string, args ...any) {
 
 func (*administrator) Require(context.Context, string, ...string) error { return nil }
 
+// Await runs rounds until nothing is pending, for ten minutes at most.
 func (a *administrator) Await(ctx context.Context, pending func(context.Context) (string, error)) error {
 	deadline := a.s.operator.Now().Add(10 * time.Minute)
 	for {
@@ -247,8 +265,8 @@ func (a *administrator) Pods(ctx context.Context, namespace string, opts ...clie
 }
 
 func (a *administrator) OperatorPod(context.Context, string) (*corev1.Pod, error) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: a.s.op.Namespace}}
-	pod.Spec.Containers = []corev1.Container{{Name: cli.OperatorName, Image: a.s.op.Image}}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: a.s.operatorPod.Namespace}}
+	pod.Spec.Containers = []corev1.Container{{Name: cli.OperatorName, Image: a.s.operatorPod.Image}}
 	return pod, nil
 }
 
@@ -275,6 +293,7 @@ func (a *administrator) Run(_ context.Context, pod *corev1.Pod, in io.Reader, ou
 	case command[2] != "commit":
 		return fmt.Errorf("%v is not simulated", command)
 	}
+
 	var req wire.MonStore
 	if err := json.NewDecoder(in).Decode(&req); err != nil {
 		return err
@@ -284,11 +303,25 @@ func (a *administrator) Run(_ context.Context, pod *corev1.Pod, in io.Reader, ou
 	return errors.Join(a.s.ceph.IsolateMon(req.ID, cephtest.MonAddrs(ip, !strings.Contains(req.Addrs, "v1:"))), json.NewEncoder(out).Encode(""))
 }
 
+// Each history ends with the loss of Kubernetes and a restore. Its backup has a pool size of 2, but the pool must keep its size of 3.
 func TestRestoreHistories(t *testing.T) {
 	for name, h := range map[string]history{
-		"aborted":      {shape{3, "raw", "size 3"}, 0, 1, []event{{loseKubernetes, 5, 0}}},
-		"mon failover": {shape{4, "encrypted", "filesystem"}, 20, 1, []event{{"dead mon", 0, 1}, {"wait", 1, 0}, {loseKubernetes, 3, 0}}},
-		"LUKS keys":    {shape{3, "encrypted PVCs", "object store"}, 0, 1, []event{{"rotate LUKS keys", 0, 1}, {"wait", 5, 0}, {loseKubernetes, 1, 0}}},
+		"aborted": {shape{Nodes: 3, OSDs: "raw", Pool: "size 3"}, 0, 1, []event{{Kind: loseKubernetes, Pick: 5}}},
+		"mon failover": {
+			shape: shape{Nodes: 4, OSDs: "encrypted", Pool: "filesystem"},
+			Lag:   20,
+			Order: 1,
+			Events: []event{
+				{Kind: "dead mon", Rounds: 1},
+				{Kind: "wait", Pick: 1},
+				{Kind: loseKubernetes, Pick: 3},
+			},
+		},
+		"LUKS keys": {shape{Nodes: 3, OSDs: "encrypted PVCs", Pool: "object store"}, 0, 1, []event{
+			{Kind: "rotate LUKS keys", Rounds: 1},
+			{Kind: "wait", Pick: 5},
+			{Kind: loseKubernetes, Pick: 1},
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name != "aborted" {

@@ -44,6 +44,7 @@ const (
 // Both leave out a daemon that a person has stopped. They ask the fake Ceph and the simulated nodes, and they ignore
 // taints, replicas and other mons' pods, because that is how the operator can keep a daemon down.
 type returns struct {
+	// checked is the time of the last check.
 	checked time.Time
 	// overdue holds for how long each daemon ("mon.a"), and theQuorum, could have been back.
 	overdue map[string]time.Duration
@@ -58,13 +59,13 @@ type returns struct {
 // awaitsReturn reports whether the clock of the quorum or of a daemon is running.
 func (s *simulation) awaitsReturn() bool { return len(s.returns.overdue) > 0 }
 
-// checkReturns is a part of each round.
+// checkReturns is a part of each round. It advances the clocks in returns.overdue, and checks them against their limits.
 func (s *simulation) checkReturns() error {
 	r := &s.returns
 	elapsed := min(s.operator.Now().Sub(r.checked), longestRound)
 	before := r.overdue
 	r.checked, r.overdue = s.operator.Now(), map[string]time.Duration{}
-	if !s.inv.blocked { // the cluster is being created or deleted
+	if !s.inv.inUse { // the cluster is being created or deleted
 		r.known = nil
 		return nil
 	}
@@ -106,8 +107,9 @@ func (s *simulation) rememberDaemons() error {
 	if r.known == nil {
 		r.known, r.scaledByHand = map[string]*appsv1.Deployment{}, map[string]bool{}
 	}
+
 	var list appsv1.DeploymentList
-	if err := s.c.List(s.ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
+	if err := s.client.List(s.ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 
@@ -131,7 +133,7 @@ func (s *simulation) rememberDaemons() error {
 	return nil
 }
 
-// dueToReturn lists the daemons that are down for no reason, and theQuorum if it is.
+// dueToReturn lists the daemons that are down without a reason. It adds theQuorum if there is none, although those mons would make one.
 func (s *simulation) dueToReturn() (due []string, _ error) {
 	members, runningMons, runningOSDs := s.ceph.Mons(), s.ceph.RunningMons(), s.ceph.RunningOSDs()
 	hasQuorum := 2*len(runningMons) > len(members)
@@ -149,12 +151,13 @@ func (s *simulation) dueToReturn() (due []string, _ error) {
 
 	var pods corev1.PodList
 	var nodes corev1.NodeList
-	cl, err := s.get(s.ctx)
-	if err = errors.Join(err, s.c.List(s.ctx, &pods, client.UnsafeDisableDeepCopy), s.c.List(s.ctx, &nodes, client.UnsafeDisableDeepCopy)); err != nil {
+	cl, err := s.getCluster(s.ctx)
+	if err = errors.Join(err, s.client.List(s.ctx, &pods, client.UnsafeDisableDeepCopy), s.client.List(s.ctx, &nodes, client.UnsafeDisableDeepCopy)); err != nil {
 		return nil, err
 	}
+
 	kube.FilterPods(&pods)
-	o := outage{s, cl, pods.Items, nodes.Items, map[string]bool{}}
+	o := outage{simulation: s, cluster: cl, pods: pods.Items, allNodes: nodes.Items, monNodes: map[string]bool{}}
 	for _, id := range members {
 		if node := o.nodeOf("mon." + id); node != "" {
 			o.monNodes[node] = true
@@ -171,6 +174,7 @@ func (s *simulation) dueToReturn() (due []string, _ error) {
 			possibleMons++
 		}
 	}
+
 	if !hasQuorum && 2*possibleMons > len(members) {
 		due = append(due, theQuorum)
 	}
@@ -229,6 +233,7 @@ func (o outage) stoppedByPerson(daemon string) bool {
 }
 
 // couldRun reports whether a daemon's disk works, and a node that it can use is alive and is not cordoned or in maintenance.
+// For a mon it reserves that node in monNodes, so that no two mons count on the same one.
 func (o outage) couldRun(daemon string) bool {
 	template := o.returns.known[daemon].Spec.Template
 	pod := &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
@@ -256,7 +261,7 @@ func (o outage) isBooting(daemon string, hasQuorum bool) bool {
 	waitsForMons := !hasQuorum && strings.HasPrefix(daemon, "osd.")
 	// The Deployment of an OSD is built from Ceph's map, so one that a person has deleted or broken waits for the mons too.
 	broken := o.returns.known[daemon].Spec.Template.Annotations[sim.BrokenAnnotation] != ""
-	err := o.c.Get(o.ctx, client.ObjectKeyFromObject(o.returns.known[daemon]), &appsv1.Deployment{})
+	err := o.client.Get(o.ctx, client.ObjectKeyFromObject(o.returns.known[daemon]), &appsv1.Deployment{})
 	if waitsForMons && o.excused(noQuorum.when(broken || apierrors.IsNotFound(err))) {
 		return true
 	}

@@ -50,13 +50,17 @@ import (
 
 const (
 	timeFormat = "Jan 2 15:04:05"
-	settle     = 65 * time.Second
-	// graceRounds is how long after a fault an outage is not the operator's: a stop that was safe when it
-	// was decided takes that long to reach Ceph.
+	// settle is longer than the longest resync interval of a controller, which is one minute.
+	settle = 65 * time.Second
+	// graceRounds is for how many rounds after a fault an outage is not blamed on the operator. It may have decided to stop
+	// a daemon just before the fault, when that was safe, and such a stop takes this long to reach Ceph.
 	graceRounds = 3
 )
 
-// simulation plays one history on a fixture. Beyond the fixture's invariants it checks:
+// simulation plays one history on a fixture, in rounds of five simulated seconds (see step). The fields and methods of the
+// fixture, such as client, ceph, sim and inv, are used through it.
+//
+// Beyond the fixture's invariants it checks:
 //
 //	requested-out       no OSD is marked out, destroyed or purged without a standing request
 //	below-nearfull      no step of the operator leaves an OSD past the nearfull ratio, directly or through what Ceph then does
@@ -91,30 +95,39 @@ type simulation struct {
 	log      strings.Builder
 	// loggedState is the last state of Ceph in the log.
 	loggedState string
-	// round counts from 1. The others are the latest rounds with such an event.
-	round, lastFault, lastEviction int
-	// startAt is the round in which a stop is withdrawn, or 0.
+
+	// round is the number of the current round. It starts above zero, so that a field with the round 0 means "long ago".
+	round int
+	// lastFault and lastEviction are the latest rounds with such an event.
+	lastFault, lastEviction int
+	// startAt is the round in which the user starts the stopped cluster again, or 0.
 	startAt int
-	// apiErrors and cephErrors are the rounds until which some of the operator's requests fail.
-	apiErrors, cephErrors int
+	// apiErrorsUntil and cephErrorsUntil are the last rounds in which some of the operator's requests fail.
+	apiErrorsUntil, cephErrorsUntil int
 	// mgrLatency delays the answers of the mgr to the operator.
 	mgrLatency sim.Latency
 	// operating is true while the operator, not the simulation, makes requests.
 	operating bool
-	// hadNoQuorum describes the previous round.
+	// hadNoQuorum and inactivePGs are what the latest checkAvailability has found.
 	hadNoQuorum bool
-	// restored is true once etcd has been restored.
-	restored bool
-	// dead and unschedulable hold nodes, and cordoned those of the latter that are being drained.
-	dead, unschedulable, cordoned map[string]bool
-	// undersized is true while widePool cannot get clean.
-	undersized bool
+	inactivePGs int
+
+	// etcdRestored is true once etcd has been restored.
+	etcdRestored bool
+	// deadNodes holds the nodes that have lost their power, their network or their kubelet.
+	deadNodes map[string]bool
+	// unschedulable holds the cordoned nodes, and draining those of them whose pods are being evicted.
+	unschedulable, draining map[string]bool
+	// widePoolUndersized is true while widePool cannot get clean.
+	widePoolUndersized bool
 	// deadDisks holds the uuids of the OSDs whose disks have failed.
 	deadDisks map[string]bool
 	// crashedMons holds the IDs of the mons that crash until a person repairs them.
 	crashedMons map[string]bool
-	// pulled holds the uuids of the OSDs whose disks were swapped, and cancelled those whose request the user withdrew.
-	pulled, cancelled map[string]bool
+	// pulledDisks holds the uuids of the OSDs whose disks were swapped.
+	pulledDisks map[string]bool
+	// cancelled holds the uuids of the OSDs whose replacement or removal the user has cancelled.
+	cancelled map[string]bool
 	// movedDisk is the disk that the user has put into another node, or nil.
 	movedDisk *movedDisk
 	// replacedInPlace is true once an OSD has been destroyed without a drain.
@@ -124,82 +137,89 @@ type simulation struct {
 	// growths counts the writes that have added to that.
 	growths int64
 
-	// excuses holds those without which the history could not have passed.
+	// excuses holds the excuses without which the history could not have passed.
 	excuses map[excuse]bool
 	// countsWaits lets the history go on after a stall that may be a mere wait, and waits holds those stalls. See judgeStall.
 	countsWaits bool
 	waits       []error
 
+	// snapshots holds the backups of etcd that the event "restore etcd" chooses from.
 	snapshots []snapshot
-	swaps     diskSwaps
-	claims    claims
-	returns   returns
-	people    people
-	monEdits  monEdits
+	// Each of these holds the state of one subject, and is explained at its type.
+	swaps    diskSwaps
+	claims   claims
+	returns  returns
+	people   people
+	monEdits monEdits
 	// apps is nil unless applications mount volumes.
 	apps *apptest.World
 	// outside has no files until backups are scheduled.
 	outside outsideS3
 	// osdCommands counts the commands that take an OSD out of the cluster.
 	osdCommands int
-	inactive    int
-	edits       int
+	// edits counts the edits, writes and rescans. It gives each of them a new value.
+	edits int
 }
 
-func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Time) *simulation {
-	s := &simulation{fixture: b, shape: shape, dead: map[string]bool{}, cordoned: map[string]bool{}, round: 4 * graceRounds}
+// newSimulation attaches an operator, the injection of faults and the simulation's checks to a fixture.
+func newSimulation(t testing.TB, shape shape, f *fixture, o options, now time.Time) *simulation {
+	s := &simulation{fixture: f, shape: shape, deadNodes: map[string]bool{}, draining: map[string]bool{}, round: 4 * graceRounds}
 	s.unschedulable = map[string]bool{}
 	s.deadDisks = map[string]bool{}
 	s.crashedMons = map[string]bool{}
 	s.excuses = map[excuse]bool{}
 	s.people = people{consents: map[string]time.Time{}, emptied: map[int]bool{}}
-	s.pulled = map[string]bool{}
+	s.pulledDisks = map[string]bool{}
 	s.cancelled = map[string]bool{}
 	s.claims.keepUntil = map[string]time.Time{}
 	s.ctx = log.IntoContext(t.Context(), logr.Discard())
-	b.connect = func() ceph.Commander {
-		shared := ceph.NewSharing(flakyCeph{rgwtest.Cluster{Cluster: b.ceph, T: t}, s})
+
+	f.connect = func() ceph.Commander {
+		shared := ceph.NewSharing(flakyCeph{rgwtest.Cluster{Cluster: f.ceph, T: t}, s})
 		shared.Now = func() time.Time { return s.operator.Now() }
 		return shared
 	}
-	s.outside.next, b.s3 = b.sim, &s.outside
-	b.parser = &inventory.Parser{}
-	w := b.attach(&kittest.World{}, o)
+
+	s.outside.next, f.s3 = f.sim, &s.outside
+	f.parser = &inventory.Parser{}
+
+	w := f.attach(&kittest.World{}, o)
 	w.Check = func(ctx context.Context, e kit.Effect) error {
 		defer s.asSimulation()()
 		if e.Kind != "status" && os.Getenv("EFFECTS") != "" {
 			s.logf("    %s: %s%s", e.Controller, e.What, s.budgetAfter(e))
 		}
-		err := errors.Join(s.excuseStop(e), b.inv.after(ctx, e))
+		err := errors.Join(s.excuseStop(e), f.inv.afterEffect(ctx, e))
 		if err == nil && e.Kind != "status" {
-			err = errors.Join(s.keysOpen(), s.oneBudgetEach(e))
+			err = errors.Join(s.checkKeysOpenOSDs(), s.oneBudgetEach(e))
 		}
 		return err
 	}
-	w.KeyReader = keyReader{b.c, s}
-	b.ceph.OnCommand(s.command)
-	b.sim.CheckKeys()
-	b.inv.evictions = true
-	b.store.Fail(s.failRequest)
-	s.operator = kittest.NewStepper(s.ctx, w, b.store, withAppClaims(operator.Omits(operator.Cache(t, b.ns))), now, o.seed)
+	w.KeyReader = keyReader{f.client, s}
+
+	f.ceph.OnCommand(s.checkCommand)
+	f.sim.CheckKeys()
+	f.inv.podsMayBeEvicted = true
+	f.store.Fail(s.failRequest)
+	s.operator = kittest.NewStepper(s.ctx, w, f.store, withAppClaims(operator.Omits(operator.Cache(t, f.ns))), now, o.seed)
 	return s
 }
 
-// excuseStop is the one exception to the disruption budget: scaling a daemon down while a stop has paused the
-// other controllers.
+// excuseStop treats each daemon that the shutdown controller stops as a fault, so that the outage is excused. It is an error if
+// the cluster is not being stopped then. This is the only way in which a daemon may stop without the disruption budget.
 func (s *simulation) excuseStop(e kit.Effect) error {
 	if e.Controller != "shutdown" || !strings.HasPrefix(e.What, "stopping ") {
 		return nil
 	}
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if downtime.Paused(cl) == nil && s.round-s.lastFault > graceRounds {
 		return fmt.Errorf("rule active-pgs: %s, although the cluster is not being stopped", e.What)
 	}
-	s.lastFault, s.inv.lost = s.round, true
+	s.lastFault, s.inv.quorumMayBeLost = s.round, true
 	return err
 }
 
-// play returns a log of the history, and the rules that it breaks. Unlike a search, it accepts no wait.
+// play returns a log of the history, and the rules that it breaks. Unlike a search, it also fails on a wait (see judgeStall).
 func (h history) play(t testing.TB) (string, error) {
 	o := h.run(t)
 	return o.log, errors.Join(o.err, errors.Join(o.waits...))
@@ -209,22 +229,36 @@ func (h history) play(t testing.TB) (string, error) {
 type outcome struct {
 	log     string
 	excuses map[excuse]bool
-	// err is its first defect, or nil. Without one, waits holds the stalls that have ended with their faults.
-	err   error
+	// err is the first defect, or nil.
+	err error
+	// waits holds the stalls that judgeStall has accepted. They count only if there is no defect.
 	waits []error
 }
 
+// run creates the cluster, plays the events, ends the faults and checks the final state.
 func (h history) run(t testing.TB) outcome {
 	s, err := h.begin(t)
 	if err != nil {
 		return outcome{err: fmt.Errorf("creating the cluster: %w", err)}
 	}
+
 	events, restore := s.splitRestore(h.Events)
 	s.countsWaits = true
 	err = s.play(events)
 	s.countsWaits = false
+
+	// These phases end the faults and check the final state. The first failure skips the rest.
 	for _, next := range []func() error{
-		s.endApplications, s.converge, s.deleteKeptPVCs, s.backupIsCurrent, s.endClaims, s.steady, s.removeLeftovers, s.sameAsFresh, restore, s.finishDeletion,
+		s.endApplications,
+		s.converge,
+		s.deleteKeptPVCs,
+		s.backupIsCurrent,
+		s.endClaims,
+		s.steady,
+		s.removeLeftovers,
+		s.sameAsFresh,
+		restore,
+		s.finishDeletion,
 	} {
 		if err == nil {
 			err = next()
@@ -239,7 +273,7 @@ func (h history) run(t testing.TB) outcome {
 
 // logEndState logs what helps to understand a failure, and is not among the bad conditions.
 func (s *simulation) logEndState() {
-	s.logf("dead nodes %v, cordoned %v; mons %v of %v and OSDs %v run", sorted(s.dead), sorted(s.unschedulable), s.ceph.RunningMons(), s.ceph.Mons(), s.ceph.RunningOSDs())
+	s.logf("dead nodes %v, cordoned %v; mons %v of %v and OSDs %v run", sorted(s.deadNodes), sorted(s.unschedulable), s.ceph.RunningMons(), s.ceph.Mons(), s.ceph.RunningOSDs())
 	if usage, err := cephosd.New(s.ceph).DF(s.ctx); err == nil && s.shape.has(wellFilled) {
 		percent := map[int]int{}
 		for _, o := range usage.Nodes {
@@ -248,7 +282,7 @@ func (s *simulation) logEndState() {
 		s.logf("usage in percent: %v", percent)
 	}
 
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		return
 	}
@@ -257,6 +291,7 @@ func (s *simulation) logEndState() {
 			s.logf("%s: %s", kind, c.Message)
 		}
 	}
+
 	if cl.Status.CephStorage != nil {
 		for _, r := range cl.Status.CephStorage.Replacements {
 			s.logf("osd.%d is %s: %s", r.ID, r.Phase, r.WaitingFor)
@@ -264,12 +299,13 @@ func (s *simulation) logEndState() {
 	}
 }
 
+// play lets each event happen, and runs its rounds.
 func (s *simulation) play(events []event) error {
 	for _, e := range events {
 		if err := s.happen(e.Kind, e.Pick); err != nil {
 			return err
 		}
-		s.backUp()
+		s.backUpEtcd()
 		for range e.Rounds {
 			if _, err := s.step(); err != nil {
 				return err
@@ -279,17 +315,20 @@ func (s *simulation) play(events []event) error {
 	return nil
 }
 
+// happen lets one event happen, without running a round after it. For pick, see event.Pick.
 func (s *simulation) happen(kind string, pick int) error {
 	do := eventKinds[kind]
 	if do == nil {
 		do = livenessKinds[kind]
 	}
+
 	if onMachine := applicationKinds[kind]; onMachine != nil {
 		if s.apps == nil {
 			return nil
 		}
 		do = func(s *simulation, pick int) error { return onMachine(s, among(pick, s.machines()...)) }
 	}
+
 	if slices.Contains(noticesWrongDisk, kind) {
 		s.putBack()
 	}
@@ -307,19 +346,20 @@ func (s *simulation) logf(format string, args ...any) {
 func (s *simulation) budgetAfter(e kit.Effect) string {
 	var pdb policyv1.PodDisruptionBudget
 	_, name, _ := strings.Cut(e.What, "PodDisruptionBudget "+s.ns+"/")
-	if s.c.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: name}, &pdb) != nil {
+	if s.client.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: name}, &pdb) != nil {
 		return ""
 	}
 	return fmt.Sprintf(", which now allows %v among %s", pdb.Spec.MaxUnavailable, metav1.FormatLabelSelector(pdb.Spec.Selector))
 }
 
+// asSimulation exempts the following requests from the injected API errors, until resume is called.
 func (s *simulation) asSimulation() (resume func()) {
 	was := s.operating
 	s.operating = false
 	return func() { s.operating = was }
 }
 
-// step runs one round: the drains, the nodes and Ceph, then the operator.
+// step runs one round: the drains, the nodes and Ceph, then the operator. busy reports whether any of them has done something.
 func (s *simulation) step() (busy bool, err error) {
 	s.round++
 	s.operator.Advance(cephtest.TickLength)
@@ -328,12 +368,14 @@ func (s *simulation) step() (busy bool, err error) {
 			return false, err
 		}
 	}
-	if len(s.dead) > 0 {
+
+	if len(s.deadNodes) > 0 {
 		if err := s.sim.EvictExpired(s.ctx); err != nil {
 			return false, err
 		}
 	}
-	for _, node := range slices.Sorted(maps.Keys(s.cordoned)) {
+
+	for _, node := range slices.Sorted(maps.Keys(s.draining)) {
 		evicted, err := s.sim.Evict(s.ctx, node)
 		if err != nil {
 			return false, err
@@ -341,21 +383,24 @@ func (s *simulation) step() (busy bool, err error) {
 		if len(evicted) > 0 {
 			s.logf("  evicted %v", evicted)
 			s.lastEviction, busy = s.round, true
-			if s.shape.has(noBudgets) { // the user has asked that nothing holds it back
+			if s.shape.has(noBudgets) { // without PDBs, an outage from an eviction is the user's doing
 				s.lastFault = s.round
 			}
 		}
 	}
+
 	// A PodDisruptionBudget can only be as recent as the operator's last successful write.
-	budgetMayBeStale := s.round-s.lastEviction <= graceRounds && s.round-s.apiErrors <= 2*graceRounds
+	budgetMayBeStale := s.round-s.lastEviction <= graceRounds && s.round-s.apiErrorsUntil <= 2*graceRounds
 	afterFault := s.round-s.lastFault <= graceRounds
-	s.inv.lost = s.inv.lost || afterFault || budgetMayBeStale
-	inactive, hadNoQuorum := s.inactive, s.hadNoQuorum
+	s.inv.quorumMayBeLost = s.inv.quorumMayBeLost || afterFault || budgetMayBeStale
+
+	inactiveBefore, hadNoQuorum := s.inactivePGs, s.hadNoQuorum
 	changed, err := s.fixture.step(s.ctx)
-	if err = errors.Join(err, s.inv.flush(), s.available(afterFault || budgetMayBeStale), s.moveVolumes()); err != nil {
+	if err = errors.Join(err, s.inv.flush(), s.checkAvailability(afterFault || budgetMayBeStale), s.moveVolumes()); err != nil {
 		return false, err
 	}
-	outageBegan := !hadNoQuorum && (s.hadNoQuorum || s.inactive > inactive)
+
+	outageBegan := !hadNoQuorum && (s.hadNoQuorum || s.inactivePGs > inactiveBefore)
 	s.excused(staleBudget.when(outageBegan && !afterFault))
 
 	moved, err := s.moveApplications()
@@ -366,23 +411,33 @@ func (s *simulation) step() (busy bool, err error) {
 		s.loggedState = state
 		s.logf("  %s", state)
 	}
+
 	s.operating = true
 	acted, err := s.operator.Round(s.ctx)
 	s.operating = false
-	return busy || changed || moved || acted, errors.Join(err, s.inv.flush(), s.inventoryIsFresh(), s.checkPeople(), s.checkReturns(), s.checkMonEdits())
+	return busy || changed || moved || acted, errors.Join(
+		err,
+		s.inv.flush(),
+		s.inventoryIsFresh(),
+		s.checkPeople(),
+		s.checkReturns(),
+		s.checkMonEdits(),
+	)
 }
 
-// available checks that nothing but a fault has made data unavailable.
-func (s *simulation) available(excused bool) error {
-	if !s.inv.blocked { // the cluster is being created or deleted
+// checkAvailability returns an error if data was destroyed, or if more PGs are inactive than before and that is not excused.
+// It updates hadNoQuorum, inactivePGs and inv.quorumMayBeLost, so an outage that has begun may go on.
+func (s *simulation) checkAvailability(excused bool) error {
+	if !s.inv.inUse { // the cluster is being created or deleted
 		return nil
 	}
 	_, err := cephmon.New(s.ceph).QuorumStatus(s.ctx)
-	s.inv.lost = err != nil
-	if s.hadNoQuorum && !s.inv.lost { // Ceph learns only now which OSDs have failed meanwhile
+	s.inv.quorumMayBeLost = err != nil
+	if s.hadNoQuorum && !s.inv.quorumMayBeLost { // Ceph learns only now which OSDs have failed meanwhile
 		s.lastFault, excused = s.round, true
 	}
-	s.hadNoQuorum = s.inv.lost
+	s.hadNoQuorum = s.inv.quorumMayBeLost
+
 	inactive := 0
 	for state, n := range s.pgStates() {
 		words := strings.Split(state, "+")
@@ -391,11 +446,14 @@ func (s *simulation) available(excused bool) error {
 			inactive += n
 		}
 	}
+
 	// PGs that are peering may turn out to be as inactive as they were.
-	before := s.inactive
-	if s.inactive = inactive; s.pgStates()["peering"] > 0 {
-		s.inactive = max(before, inactive)
+	before := s.inactivePGs
+	s.inactivePGs = inactive
+	if s.pgStates()["peering"] > 0 {
+		s.inactivePGs = max(before, inactive)
 	}
+
 	switch lost := s.ceph.DataLost(); {
 	case len(lost) > 0:
 		return fmt.Errorf("rule confirmed-deletion: the last copies of PGs %v were destroyed", lost)
@@ -407,6 +465,7 @@ func (s *simulation) available(excused bool) error {
 	return nil
 }
 
+// pgStates counts the PGs by their state, such as "active+clean".
 func (s *simulation) pgStates() (states map[string]int) {
 	_, text, _ := strings.Cut(s.ceph.String(), "pgs ")
 	if err := json.Unmarshal([]byte(text), &states); err != nil {
@@ -422,10 +481,10 @@ type osd struct {
 	uuid string
 }
 
-// osds returns shallow copies.
+// osds returns the OSDs that have a Deployment. These are shallow copies: call DeepCopy before changing one.
 func (s *simulation) osds() (all []osd) {
 	var list appsv1.DeploymentList
-	if err := s.c.List(s.ctx, &list, client.MatchingLabels{"app": spec.App}, client.UnsafeDisableDeepCopy); err != nil {
+	if err := s.client.List(s.ctx, &list, client.MatchingLabels{"app": spec.App}, client.UnsafeDisableDeepCopy); err != nil {
 		s.t.Fatal(err)
 	}
 	for i := range list.Items {
@@ -437,7 +496,8 @@ func (s *simulation) osds() (all []osd) {
 	return all
 }
 
-func (s *simulation) keysOpen() (err error) {
+// checkKeysOpenOSDs checks the rule key-opens-osd.
+func (s *simulation) checkKeysOpenOSDs() (err error) {
 	if !s.shape.has("encrypted PVCs") { // Ceph stores the keys of the others
 		return nil
 	}
@@ -451,11 +511,11 @@ func (s *simulation) keysOpen() (err error) {
 	return err
 }
 
-// command checks a Ceph command just before it runs.
-func (s *simulation) command(_ ceph.Target, cmd ceph.Command) {
+// checkCommand checks a Ceph command just before it runs, and records those that take an OSD out of the cluster.
+func (s *simulation) checkCommand(_ ceph.Target, cmd ceph.Command) {
 	switch cmd.Prefix {
 	case "osd pool rm", "osd pool delete":
-		if s.inv.blocked {
+		if s.inv.inUse {
 			s.inv.fail(fmt.Errorf("rule confirmed-deletion: %s, although the pool is in use", cmd))
 		}
 	case "osd out", "osd destroy", "osd purge":
@@ -463,6 +523,7 @@ func (s *simulation) command(_ ceph.Target, cmd ceph.Command) {
 		s.logf("  %s", cmd)
 		s.osdCommands++
 		s.replacedInPlace = s.replacedInPlace || slices.ContainsFunc(s.osds(), osd.inPlace)
+		// osd out has the argument ids, and the other two have id. A missing id is printed as "<nil>".
 		ids, _ := cmd.Args["ids"].([]string)
 		for _, id := range append(slices.Clone(ids), fmt.Sprint(cmd.Args["id"])) {
 			i := slices.IndexFunc(s.osds(), func(o osd) bool { return fmt.Sprint(o.id) == id })
@@ -482,26 +543,37 @@ func (s *simulation) requested(o osd) bool {
 		return s.deadDisks[o.uuid]
 	}
 	if spec.Replace.Automatic(o.Deployment) {
-		return s.pulled[o.uuid]
+		return s.pulledDisks[o.uuid]
 	}
 	return o.Annotations[names.ReplaceAnnotation] != "" || o.Annotations[names.RemoveAnnotation] != ""
 }
 
-// unlucky selects a quarter of the requests, differently in each round and regardless of their order.
-func (s *simulation) unlucky(request ...any) (selected, variant bool) {
+// unlucky selects a quarter of the requests, differently in each round and regardless of their order. coinFlip is a second
+// random bit, with which the caller chooses how the request fails.
+func (s *simulation) unlucky(request ...any) (selected, coinFlip bool) {
 	h := fnv.New32a()
 	_, _ = fmt.Fprint(h, s.round, request)
 	return h.Sum32()>>8%4 == 0, h.Sum32()>>16%2 == 0
 }
 
+// failRequest fails some of the operator's API requests until apiErrorsUntil.
 func (s *simulation) failRequest(verb, kind string, key types.NamespacedName) error {
-	if !s.operating || s.round > s.apiErrors {
+	if !s.operating || s.round > s.apiErrorsUntil {
 		return nil
 	}
-	if selected, rarer := s.unlucky(verb, kind, key); selected && (rarer || verb != "get" && verb != "list") {
+	// Reads fail half as often as writes.
+	selected, evenIfRead := s.unlucky(verb, kind, key)
+	isWrite := verb != "get" && verb != "list"
+	if selected && (evenIfRead || isWrite) {
 		return apierrors.NewInternalError(errors.New("injected"))
 	}
 	return nil
+}
+
+// endRequestErrors lets the operator's requests to the API server and to Ceph succeed from the next round on.
+func (s *simulation) endRequestErrors() {
+	s.apiErrorsUntil = min(s.apiErrorsUntil, s.round)
+	s.cephErrorsUntil = min(s.cephErrorsUntil, s.round)
 }
 
 // keyReader stands in for the operator's watches, which do not fail.
@@ -515,7 +587,7 @@ func (r keyReader) List(ctx context.Context, list client.ObjectList, opts ...cli
 	return r.Reader.List(ctx, list, opts...)
 }
 
-// flakyCeph is the operator's connection, which loses commands and replies while cephErrors lasts.
+// flakyCeph is the operator's connection to Ceph. It loses some commands and replies until cephErrorsUntil.
 type flakyCeph struct {
 	rgwtest.Cluster
 	s *simulation
@@ -533,7 +605,7 @@ func (f flakyCeph) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error
 }
 
 func (f flakyCeph) send(ctx context.Context, cmd ceph.Command, to func(context.Context, ceph.Command) (ceph.Reply, error)) (ceph.Reply, error) {
-	if f.s.round > f.s.cephErrors {
+	if f.s.round > f.s.cephErrorsUntil {
 		return to(ctx, cmd)
 	}
 	selected, executed := f.s.unlucky(cmd.Prefix)
@@ -553,7 +625,7 @@ func (s *simulation) wait(d time.Duration) error {
 		if err != nil {
 			return err
 		}
-		if !busy || rounds%40 == 39 {
+		if !busy || rounds%40 == 39 { // an operator that is always busy must not stop the clock
 			s.skip(d / 5)
 		}
 	}
@@ -567,7 +639,7 @@ func (s *simulation) skip(d time.Duration) {
 		d = min(d, time.Minute)
 	}
 	s.operator.Advance(d)
-	s.backUp()
+	s.backUpEtcd()
 	s.ceph.Tick(min(int(d/cephtest.TickLength), maxTicks))
 }
 
@@ -575,9 +647,12 @@ func (s *simulation) skip(d time.Duration) {
 func (s *simulation) idle() error {
 	for quiet, rounds := 0, 0; quiet < 2; rounds++ {
 		busy, err := s.step()
-		if quiet++; err != nil {
+		if err != nil {
 			return err
-		} else if busy {
+		}
+
+		quiet++
+		if busy {
 			quiet = 0
 		}
 		if effects := s.operator.Effects(); rounds == 1000 {
@@ -587,25 +662,41 @@ func (s *simulation) idle() error {
 	return nil
 }
 
-// converge ends all faults, does what the operator asks of the user, and expects a healthy cluster. A
-// request may stay blocked if the status says so, and is then withdrawn. That excuses neither a lost disk nor a
-// replacement that may run with one copy fewer.
+// converge ends all faults, does what the operator asks of the user, and expects a healthy cluster. A request to replace or
+// remove an OSD may stay blocked if the status says so, and the user then cancels it. For the exceptions, see cancelBlockedRequests.
 func (s *simulation) converge() error {
 	s.logf("the faults end")
 	s.putBack()
-	s.apiErrors, s.cephErrors = min(s.apiErrors, s.round), min(s.cephErrors, s.round)
-	err := errors.Join(s.endLastingFaults(), s.start(), s.annotate(s.ctx, names.NodeMaintenanceAnnotation, ""), s.happen("revert", 0), s.idle())
+	s.endRequestErrors()
+	err := errors.Join(
+		s.endLastingFaults(),
+		s.start(),
+		s.annotate(s.ctx, names.NodeMaintenanceAnnotation, ""),
+		s.happen("revert", 0),
+		s.idle(),
+	)
 	var unhealthy error
-	for _, pause := range []time.Duration{0, 0, time.Minute, 15 * time.Minute, 0, time.Hour, -1, 0, time.Minute, 15 * time.Minute, 0, time.Hour} {
+
+	// The user tries the routine steps with growing pauses. If the cluster is still unhealthy at the marker stuck,
+	// the status must name a blocker. The user then follows its advice, and tries again.
+	const stuck = -1
+	for _, pause := range []time.Duration{0, 0, time.Minute, 15 * time.Minute, 0, time.Hour, stuck, 0, time.Minute, 15 * time.Minute, 0, time.Hour} {
 		if err != nil {
 			return err
 		}
-		if pause < 0 {
-			if cl, _ := s.get(s.ctx); !namesBlocker(cl) {
+		if pause == stuck {
+			if cl, _ := s.getCluster(s.ctx); !namesBlocker(cl) {
 				return fmt.Errorf("rule reported-waits: the status names no blocker, but %w", unhealthy)
 			}
 			s.logf("the cluster is blocked")
-			err = errors.Join(s.lowerMinSize(), s.withdraw(), s.deleteData(), s.followAdvice(), s.excludeDeadCanary(), s.moveCrashingMon())
+			err = errors.Join(
+				s.lowerMinSize(),
+				s.cancelBlockedRequests(),
+				s.deleteData(),
+				s.followAdvice(),
+				s.excludeDeadCanary(),
+				s.moveCrashingMon(),
+			)
 		}
 		s.shrinkWidePool()
 		if err = errors.Join(err, s.happen("speed up", 0), s.returnDisk(), s.replaceDeadDisk(), s.consentAgain(), s.happen("swap", 0), s.retryMove(), s.wait(pause), s.idle()); err != nil {
@@ -614,29 +705,32 @@ func (s *simulation) converge() error {
 		if unhealthy = s.healthy(); unhealthy == nil && len(s.cancellable()) == 0 {
 			return nil
 		} else if unhealthy == nil { // a refused request changes nothing until it is withdrawn
-			unhealthy, err = errors.New("a request is left"), s.withdraw()
+			unhealthy, err = errors.New("a request is left"), s.cancelBlockedRequests()
 		}
 	}
 	return fmt.Errorf("rule end-state: %w\n%s", unhealthy, s.conditions())
 }
 
-// advice matches the remedies for a daemon that has failed by itself during a rollout, and for a replacement that a
+// deletionAdvice matches the remedies for a daemon that has failed by itself during a rollout, and for a replacement that a
 // restore of etcd has set back.
-var advice = regexp.MustCompile(`for another reason, delete (?:ConfigMap ([\w-]+)|its Deployment.*not back after the update: mon\.(\w+))|` +
+var deletionAdvice = regexp.MustCompile(`for another reason, delete (?:ConfigMap ([\w-]+)|its Deployment.*not back after the update: mon\.(\w+))|` +
 	`to run it, delete Deployment ([\w-]+)`)
 
+// followAdvice deletes the objects that the status says to delete.
 func (s *simulation) followAdvice() (err error) {
-	for _, m := range advice.FindAllStringSubmatch(s.conditions(), -1) {
-		if m[3] != "" && !s.restored {
-			continue // nothing else may make a replacement forget its new OSD
+	for _, m := range deletionAdvice.FindAllStringSubmatch(s.conditions(), -1) {
+		configMap, monID, osdDeployment := m[1], m[2], m[3]
+		if osdDeployment != "" && !s.etcdRestored {
+			continue // only a restore of etcd may make a replacement forget its new OSD
 		}
-		var object client.Object = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: m[1]}}
-		if m[1] == "" {
-			object = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: cmp.Or(m[3], "rook-ceph-mon-"+m[2])}}
+
+		var object client.Object = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: configMap}}
+		if configMap == "" {
+			object = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: cmp.Or(osdDeployment, "rook-ceph-mon-"+monID)}}
 		}
 		s.logf("delete %s, as advised", object.GetName())
-		s.excused(cmp.Or(forgottenOSD.when(m[3] != ""), updateVouchedFor))
-		err = errors.Join(err, client.IgnoreNotFound(s.c.Delete(s.ctx, object)))
+		s.excused(cmp.Or(forgottenOSD.when(osdDeployment != ""), updateVouchedFor))
+		err = errors.Join(err, client.IgnoreNotFound(s.client.Delete(s.ctx, object)))
 	}
 	return err
 }
@@ -650,7 +744,7 @@ func (s *simulation) excludeDeadCanary() error {
 		}
 		label := func(value string) error {
 			patch := fmt.Appendf(nil, `{"metadata":{"labels":{%q:%s}}}`, names.DoNotReconcileLabel, value)
-			return s.c.Patch(s.ctx, o.DeepCopy(), client.RawPatch(types.MergePatchType, patch))
+			return s.client.Patch(s.ctx, o.DeepCopy(), client.RawPatch(types.MergePatchType, patch))
 		}
 		s.logf("exclude osd.%d until the rollout ends, as advised", o.id)
 		s.excused(updateVouchedFor)
@@ -659,6 +753,7 @@ func (s *simulation) excludeDeadCanary() error {
 	return nil
 }
 
+// monToMove matches the advice to move a mon, and captures its ID.
 var monToMove = regexp.MustCompile(`castellan mons move (\w+)`)
 
 // moveCrashingMon follows the advice for a mon on the host network whose successor has no free node.
@@ -670,6 +765,7 @@ func (s *simulation) moveCrashingMon() error {
 	return s.requestMove(advised[1])
 }
 
+// namesBlocker reports whether the status says what the cluster waits for.
 func namesBlocker(cl *cephv1.CephCluster) bool {
 	waits := func(r cephv1.OSDReplacement) bool { return r.WaitingFor != "" }
 	mismatch := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCRUSHHostMismatch)
@@ -689,12 +785,15 @@ func (s *simulation) conditions() string {
 		conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
 		for _, c := range conditions {
 			c := c.(map[string]any)
-			if c["status"] == "False" && c["reason"] != kit.ReasonSucceeded || c["type"] == "DeletionIsBlocked" || c["type"] == "OSDReplacement" || c["type"] == "DiskSwapped" {
+			failing := c["status"] == "False" && c["reason"] != kit.ReasonSucceeded
+			alwaysListed := c["type"] == "DeletionIsBlocked" || c["type"] == "OSDReplacement" || c["type"] == "DiskSwapped"
+			if failing || alwaysListed {
 				fmt.Fprintf(&b, "%s %s: %s=%s %v: %v\n", u.GetKind(), u.GetName(), c["type"], c["status"], c["reason"], c["message"])
 			}
 		}
 	}
-	if cl, err := s.get(s.ctx); err == nil {
+
+	if cl, err := s.getCluster(s.ctx); err == nil {
 		for _, name := range names.Components() {
 			if c := cl.Status.Components[name]; c.Unfinished() {
 				fmt.Fprintf(&b, "component %s: %s: %s\n", name, c.Reason, c.Text())
@@ -712,7 +811,7 @@ func (s *simulation) steady() error {
 			pause = 5*time.Minute + settle // an exporter outlasts the last daemon of its node by five minutes
 		}
 	}
-	if err := errors.Join(s.wait(pause), s.idle(), s.inv.secrets(s.ctx)); err != nil {
+	if err := errors.Join(s.wait(pause), s.idle(), s.inv.checkKeysInSecrets(s.ctx)); err != nil {
 		return err
 	}
 	if err := s.operator.Steady(s.ctx); err != nil {
@@ -721,21 +820,23 @@ func (s *simulation) steady() error {
 	return nil
 }
 
-// healthy compares the daemons and Ceph with the spec.
+// healthy returns an error unless the daemons and Ceph match the spec, all PGs are clean, and no flag is left.
 func (s *simulation) healthy() error {
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		return err
 	}
+
 	quorum, monErr := cephmon.New(s.ceph).QuorumStatus(s.ctx)
 	osds, osdErr := cephosd.New(s.ceph).Dump(s.ctx)
 	var daemons appsv1.DeploymentList
-	errs := []error{monErr, osdErr, s.c.List(s.ctx, &daemons)}
+	errs := []error{monErr, osdErr, s.client.List(s.ctx, &daemons)}
 	expect := func(ok bool, format string, args ...any) {
 		if !ok {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
+
 	expect(cl.Status.Phase == cephv1.ConditionReady || cl.DeletionTimestamp != nil, "the phase is %s", cl.Status.Phase)
 	if cl.DeletionTimestamp != nil { // its phase says nothing about the daemons
 		for _, name := range []string{names.ComponentMon, names.ComponentMgr, names.ComponentOSD} {
@@ -744,14 +845,17 @@ func (s *simulation) healthy() error {
 		}
 	}
 	expect(statustest.Find(cl, names.ConditionMonMoveHeld) == nil, "a mon does not move")
+
 	mons := s.ceph.RunningMons()
 	expect(len(mons) == cl.Spec.Mon.Count && len(quorum.Monmap.Mons) == len(mons), "mons %v run, of %d in the map", mons, len(quorum.Monmap.Mons))
 	for _, o := range osds.OSDs {
 		expect(bool(o.Up) && bool(o.In), "osd.%d is up: %v, in: %v", o.ID, o.Up, o.In)
 	}
-	errs = append(errs, s.checkCRUSHHosts(false))
+
+	errs = append(errs, s.checkCRUSHHosts(mustMatch))
 	expect(len(s.pgStates()) == 1 && s.pgStates()["active+clean"] > 0, "the PGs are %v", s.pgStates())
 	expect(len(osds.CrushNodeFlags)+len(s.noOut(s.ctx)) == 0, "flags are left: %v %v", osds.CrushNodeFlags, s.noOut(s.ctx))
+
 	filesystems, _ := fs.New(s.ceph).Dump(s.ctx)
 	for _, f := range filesystems.Filesystems {
 		expect(f.MDSMap.Serving(), "filesystem %s does not serve", f.MDSMap.FSName)
@@ -764,30 +868,38 @@ func (s *simulation) healthy() error {
 		expect(pod.Annotations[editAnnotation] == cl.Spec.Annotations[kind][editAnnotation] && pod.Annotations[sim.BrokenAnnotation] == "",
 			"%s has an old template", d.Name)
 	}
+
+	// The first six problems are enough to understand a failure.
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	return errors.Join(errs[:min(len(errs), 6)]...)
 }
 
-// finishDeletion removes what blocks a deletion of the CephCluster, if there is one.
+// finishDeletion removes what blocks a deletion of the CephCluster, if there is one, and expects that deletion to finish.
 func (s *simulation) finishDeletion() error {
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil || cl.DeletionTimestamp == nil {
 		return err
 	}
+
 	s.logf("delete the volume and the data")
-	if s.inv.blocked, s.inv.deleting, s.inv.confirmed = false, true, s.edits%2 == 0; s.inv.confirmed {
+	s.inv.inUse = false
+	s.inv.deleting = true
+	s.inv.cleanupConfirmed = s.edits%2 == 0 // so about half of the deletions wipe the disks
+	if s.inv.cleanupConfirmed {
 		err = s.happen("confirm cleanup", 0)
 	}
+
 	for _, pool := range s.ceph.Pools() {
 		s.ceph.PutData(pool, 0, 0)
 	}
 	for _, kind := range []client.Object{&corev1.PersistentVolume{}, &cephv1.CephBlockPool{}, &cephv1.CephFilesystem{}, &cephv1.CephObjectStore{}} {
-		err = errors.Join(err, s.c.DeleteAllOf(s.ctx, kind))
+		err = errors.Join(err, s.client.DeleteAllOf(s.ctx, kind))
 	}
+
 	if err = errors.Join(err, s.wait(15*time.Minute), s.idle()); err != nil {
 		return err
 	}
-	if _, err := s.get(s.ctx); !apierrors.IsNotFound(err) || len(s.ceph.RunningMons())+len(s.ceph.RunningOSDs()) > 0 {
+	if _, err := s.getCluster(s.ctx); !apierrors.IsNotFound(err) || len(s.ceph.RunningMons())+len(s.ceph.RunningOSDs()) > 0 {
 		return fmt.Errorf("rule deletion-ends: the deletion does not finish\n%s", s.conditions())
 	}
 	return nil

@@ -29,6 +29,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
+// This file generates random histories, runs the search over them, and creates the cluster with which each begins.
+// A seed must keep its history, so do not change the order or number of draws, or the lists that they draw from.
+
 // A history is a cluster and what happens to it. See docs/development/simulation.md.
 type history struct {
 	shape
@@ -42,8 +45,10 @@ type history struct {
 // shape describes a cluster. Histories with the same shape share its creation.
 type shape struct {
 	Nodes int
-	// OSDs is one of layouts, and Pool one of pools. Traits may follow the layout: "PVCs, zones, portable".
-	OSDs, Pool string
+	// OSDs is one of layouts, which traits may follow: "PVCs, zones, portable". A node has two OSDs, unless the shape has oneDisk.
+	OSDs string
+	// Pool is one of pools, or "NFS". Every cluster has the block pool p, and this sets its size or adds another resource.
+	Pool string
 }
 
 // Traits of a shape.
@@ -74,9 +79,9 @@ func (s shape) onPVCs() bool { return strings.HasSuffix(s.layout(), "PVCs") }
 
 // event is one user action or fault.
 type event struct {
-	// Kind is a key of eventKinds.
+	// Kind is a key of eventKinds, livenessKinds or applicationKinds, or is loseKubernetes.
 	Kind string
-	// Pick selects the node, OSD or variant among those that exist at the time.
+	// Pick selects the node, OSD or variant among those that exist at the time. See among.
 	Pick int
 	// Rounds pass before the next event. A round is five seconds.
 	Rounds int
@@ -100,47 +105,55 @@ func (h history) String() string {
 // uniform returns a number below n. rapid's own integers favour small values.
 func uniform(t *rapid.T, n int) (v int) {
 	for _, bit := range rapid.SliceOfN(rapid.Bool(), 8, 8).Draw(t, "") {
-		if v <<= 1; bit {
+		v <<= 1
+		if bit {
 			v++
 		}
 	}
 	return v * n >> 8
 }
 
+// oneOf draws one of the values. A value that is repeated is more likely.
 func oneOf[T any](t *rapid.T, values ...T) T { return values[uniform(t, len(values))] }
 
 func randomShape(t *rapid.T) shape {
-	s := shape{oneOf(t, 3, 3, 3, 4, 4, 4, 4, 4, 5, 5, 5, 5, 5, 6, 7, 12), oneOf(t, layouts...), oneOf(t, pools...)}
+	s := shape{Nodes: oneOf(t, 3, 3, 3, 4, 4, 4, 4, 4, 5, 5, 5, 5, 5, 6, 7, 12), OSDs: oneOf(t, layouts...), Pool: oneOf(t, pools...)}
 	sometimes := func(trait string, oneIn int) {
 		if uniform(t, oneIn) == 0 {
 			s.OSDs += ", " + trait
 		}
 	}
+
 	if s.onPVCs() {
 		sometimes(inZones+", "+portable, 2)
 	}
 	if !s.has(inZones) {
 		sometimes(inZones, 5)
 	}
+
 	sometimes(mixedDomains, 5)
 	sometimes(noBudgets, 6)
 	sometimes(onHostNetwork, 5)
 	return s
 }
 
-// randomHistory has about 2.5 overlapping events for each batch. It leaves out half of the kinds of events, so
+// randomHistory draws a shape and about 2.5 overlapping events for each batch. It leaves out half of the kinds of events, so
 // that the others meet more often (Groce et al., "Swarm Testing").
 func randomHistory(t *rapid.T, batches int) history {
 	h := history{shape: randomShape(t), Lag: oneOf(t, 0, 0, 20), Order: uint64(uniform(t, 256))}
-	// Without them there is no soak, and stops follow each other more closely. Moving a crashing mon needs them.
+
+	// Some histories have no container statuses. Rollouts then have no soak, so their stops follow each other more closely.
+	// The host network always gets them, because the advice to move a crashing mon depends on them.
 	if uniform(t, 4) > 0 || h.has(onHostNetwork) {
 		h.Events = []event{{Kind: "container statuses"}}
 	}
+
 	kinds := slices.Sorted(maps.Keys(eventKinds))
 	enabled := map[string]bool{}
 	for _, kind := range kinds {
 		enabled[kind] = rapid.Bool().Draw(t, kind)
 	}
+
 	some := rapid.SliceOf(rapid.Custom(func(t *rapid.T) event {
 		return event{oneOf(t, kinds...), uniform(t, 60), oneOf(t, 0, 0, 1, 1, 2, 4, 4, 8)}
 	}))
@@ -162,9 +175,14 @@ var storms = rapid.Custom(func(t *rapid.T) history {
 var routines = rapid.Custom(func(t *rapid.T) history {
 	h := randomHistory(t, 1)
 	add := func(kinds ...string) { h.Events = append(h.Events, event{oneOf(t, kinds...), uniform(t, 60), 0}) }
+
+	// Each call adds one event of one of its kinds. A kind that is repeated is more likely.
+	// First come two faults, which last over a weekend.
 	add("dead disk", "dead disk", "cordon", "cordon", "power off", "dead mon")
 	add("dead disk", "cordon", "slow mgr", "slow starts", "unclean pool", "maintenance", "write", "write", "wrong disk")
 	add("weekend")
+
+	// Each task is begun, meets a fault part way through, and must still make progress.
 	work := [][]string{{"drain"}, {"upgrade", "edit"}, {"replace", "replace", "replace", "mon count", "mon placement", "mon volumes", "mon volumes", "network"}}
 	for _, kinds := range rapid.Permutation(work).Draw(t, "") {
 		add(kinds...)
@@ -214,8 +232,8 @@ func TestSimulate(t *testing.T) {
 	if os.Getenv("SEED") == "" {
 		testlevel.Slow(t)
 	}
-	first, count := number(t, "SEED", testlevel.Seed()), number(t, "SEEDS", 2)
-	end := time.Now().Add(time.Duration(number(t, "SEARCH_SECONDS", 0)) * time.Second)
+	first, count := intFromEnv(t, "SEED", testlevel.Seed()), intFromEnv(t, "SEEDS", 2)
+	end := time.Now().Add(time.Duration(intFromEnv(t, "SEARCH_SECONDS", 0)) * time.Second)
 
 	found := newFindings(first)
 	t.Cleanup(func() { t.Log(found) })
@@ -243,9 +261,10 @@ func TestSimulate(t *testing.T) {
 	}
 }
 
+// simulate plays the history of one seed, adds its outcome to found, and fails the test if it has a defect.
 func simulate(t *testing.T, seed int, found *findings) {
 	h := historyOf(seed).sometimesRestored(seed).sometimesOnSquid(seed).sometimesCramped(seed).sometimesRealDisks(seed).sometimesWithLeftovers(seed)
-	defer created.Delete(h.shape) // there are too many shapes to keep
+	defer clustersByShape.Delete(h.shape) // there are too many shapes to keep
 
 	// A fixture that fails ends the test at once, and must still count as a failure.
 	played := outcome{err: errors.New("the simulation itself has failed")}
@@ -267,7 +286,8 @@ func simulate(t *testing.T, seed int, found *findings) {
 	t.Errorf("%v\nhistory: %v\n%s\nto replay: make simulate SEED=%d", played.err, h, played.log, seed)
 }
 
-func number(t *testing.T, variable string, fallback int) int {
+// intFromEnv returns the value of an environment variable, or fallback if that is empty.
+func intFromEnv(t *testing.T, variable string, fallback int) int {
 	t.Helper()
 	n, err := strconv.Atoi(cmp.Or(os.Getenv(variable), strconv.Itoa(fallback)))
 	if err != nil {
@@ -287,6 +307,7 @@ func (h history) shrink(t *testing.T, symptom string) history {
 		}
 		return fails
 	}
+
 	if smaller := h; h.Lag > 0 {
 		smaller.Lag = 0
 		try(smaller)
@@ -302,18 +323,20 @@ func (h history) shrink(t *testing.T, symptom string) history {
 }
 
 var (
-	rule    = regexp.MustCompile(`\brule [a-z]+(-[a-z]+)+: [^;:\n]*`)
-	details = regexp.MustCompile(`\[.*\]|\d+|\b[a-z]\b`)
+	// ruleMessage matches the name of a rule and the first clause after it.
+	ruleMessage = regexp.MustCompile(`\brule [a-z]+(-[a-z]+)+: [^;:\n]*`)
+	// varyingDetails matches lists, numbers and single letters, such as the IDs of mons.
+	varyingDetails = regexp.MustCompile(`\[.*\]|\d+|\b[a-z]\b`)
 )
 
 // symptomOf returns the beginning of a failure's message, without the names and numbers in it.
 func symptomOf(err error) string {
 	first, _, _ := strings.Cut(err.Error(), "\n")
-	return details.ReplaceAllString(cmp.Or(rule.FindString(first), first), "")
+	return varyingDetails.ReplaceAllString(cmp.Or(ruleMessage.FindString(first), first), "")
 }
 
-// created caches new clusters by their shape.
-var created sync.Map
+// clustersByShape caches new clusters. Each value is a function that creates its newCluster once.
+var clustersByShape sync.Map
 
 // newCluster is a cluster at the end of its creation.
 type newCluster struct {
@@ -321,9 +344,9 @@ type newCluster struct {
 	now time.Time
 }
 
-// begin returns a copy of the cluster, healthy and with data.
+// begin returns a simulation of a healthy cluster with data. It copies a cluster that is created only once for each shape.
 func (h history) begin(t testing.TB) (*simulation, error) {
-	create, _ := created.LoadOrStore(h.shape, sync.OnceValues(func() (newCluster, error) {
+	create, _ := clustersByShape.LoadOrStore(h.shape, sync.OnceValues(func() (newCluster, error) {
 		s, err := h.create(t, func(*cephv1.ClusterSpec) {})
 		// The test's cleanup deletes the nodes of the original. A reference to the test or its
 		// operator would keep all of their clusters in memory.
@@ -335,8 +358,10 @@ func (h history) begin(t testing.TB) (*simulation, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := newSimulation(t, h.shape, original.fork(t), options{ownedOnly: true, lag: h.Lag, seed: h.Order}, original.now)
-	s.random, s.inv.blocked = rand.NewChaCha8([32]byte{byte(h.Order)}), true
+	s.random = rand.NewChaCha8([32]byte{byte(h.Order)})
+	s.inv.inUse = true
 	s.swaps.count = int(h.Order)
 	s.operator.Restart()
 	s.write(0)
@@ -349,16 +374,18 @@ func (s shape) create(t testing.TB, change func(*cephv1.ClusterSpec)) (*simulati
 	if s.has(onSquid) {
 		o.release = "19.2.3"
 	}
+
 	if s.has(inZones) {
 		o.labels = func(i int) []string { return []string{corev1.LabelTopologyZone, fmt.Sprint("z", i%3)} }
 	}
-	run := newSimulation(t, s, fixtures{}.world(t, o).Data.(*fixture), o, kittest.Epoch())
+	run := newSimulation(t, s, newWorld(t, o).Data.(*fixture), o, kittest.Epoch())
 	cl := s.cluster(run.fixture)
 	change(&cl.Spec)
-	err := errors.Join(run.c.Create(run.ctx, cl), run.idle(), s.createPools(run.ctx, run.fixture), run.idle())
+	err := errors.Join(run.client.Create(run.ctx, cl), run.idle(), s.createPools(run.ctx, run.fixture), run.idle())
 	for pauses := 0; err == nil && pauses < 3 && run.healthy() != nil; pauses++ {
 		err = errors.Join(run.wait(settle), run.idle())
 	}
+
 	if err = cmp.Or(err, run.healthy()); err != nil {
 		err = fmt.Errorf("%w\n%s", err, run.conditions())
 	}
@@ -366,16 +393,18 @@ func (s shape) create(t testing.TB, change func(*cephv1.ClusterSpec)) (*simulati
 }
 
 // cluster plugs in the disks, and returns the CephCluster that uses them.
-func (s shape) cluster(b *fixture) *cephv1.CephCluster {
-	cl, disks := b.cluster(s.Nodes, managePodBudgets), s.osdsPerNode()
+func (s shape) cluster(f *fixture) *cephv1.CephCluster {
+	cl, disks := f.cluster(s.Nodes, managePodBudgets), s.osdsPerNode()
 	cl.Spec.Storage.ReplaceSwappedDisks = s.has(swapIsRequest)
 	cl.Spec.DisruptionManagement.ManagePodBudgets = !s.has(noBudgets)
 	if s.has(onHostNetwork) {
 		cl.Spec.Network.Provider = cephv1.NetworkProviderHost
 	}
+
 	switch s.layout() {
 	case "shared metadata device":
-		cl.Spec.Storage.Config, disks = map[string]string{"metadataDevice": "sd" + string(rune('b'+disks))}, disks+1
+		cl.Spec.Storage.Config = map[string]string{"metadataDevice": "sd" + string(rune('b'+disks))}
+		disks++
 	case "encrypted":
 		cl.Spec.Storage.Config = map[string]string{"encryptedDevice": "true"}
 	case "PVCs", "encrypted PVCs":
@@ -384,44 +413,47 @@ func (s shape) cluster(b *fixture) *cephv1.CephCluster {
 			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("10Gi")}},
 		}}
-		cl.Spec.Storage, disks = cephv1.StorageScopeSpec{StorageClassDeviceSets: []cephv1.StorageClassDeviceSet{{
+		cl.Spec.Storage = cephv1.StorageScopeSpec{StorageClassDeviceSets: []cephv1.StorageClassDeviceSet{{
 			Name: "set", Count: s.osdsPerNode() * s.Nodes, Encrypted: s.has("encrypted PVCs"), Portable: s.has(portable),
 			VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{data},
-		}}}, 0
+		}}}
+		disks = 0
 	}
+
 	for node := range s.Nodes {
 		for disk := range disks {
-			s.plugFirst(b, node+1, "sd"+string(rune('b'+disk)))
+			s.plugFirst(f, node+1, "sd"+string(rune('b'+disk)))
 		}
 	}
 	return cl
 }
 
 // createPools creates the pool p, which has a volume, and whatever else the shape asks for.
-func (s shape) createPools(ctx context.Context, b *fixture, changes ...func(client.Object)) error {
-	if _, err := b.ceph.Mon(ctx, ceph.Cmd("config set", "who", "global", "name", "osd_pool_default_pg_num", "value", "16")); err != nil {
+func (s shape) createPools(ctx context.Context, f *fixture, changes ...func(client.Object)) error {
+	if _, err := f.ceph.Mon(ctx, ceph.Cmd("config set", "who", "global", "name", "osd_pool_default_pg_num", "value", "16")); err != nil {
 		return err
 	}
-	for _, o := range s.children(b) {
+	for _, o := range s.children(f) {
 		for _, change := range changes {
 			change(o)
 		}
-		if err := b.c.Create(ctx, o); err != nil {
+		if err := f.client.Create(ctx, o); err != nil {
 			return err
 		}
 	}
-	return boundVolume(fixtures{}, b.ns).Do(ctx, &kittest.World{Data: b})
+	return boundVolume(f.ns).Do(ctx, &kittest.World{Data: f})
 }
 
 // children returns the pools and services of the shape. The last is the one that Pool names.
-func (s shape) children(b *fixture) []client.Object {
-	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: b.ns, Name: name} }
+func (s shape) children(f *fixture) []client.Object {
+	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: f.ns, Name: name} }
 	p, other := &cephv1.CephBlockPool{ObjectMeta: named("p")}, &cephv1.CephBlockPool{ObjectMeta: named("other")}
 	p.Spec.Replicated.Size = 3
 	if s.has(inZones) {
 		p.Spec.FailureDomain = "zone"
 		other.Spec.FailureDomain = "zone"
 	}
+
 	var objects []client.Object
 	if s.has(mixedDomains) {
 		overOSDs := &cephv1.CephBlockPool{ObjectMeta: named("over-osds")}
@@ -429,6 +461,7 @@ func (s shape) children(b *fixture) []client.Object {
 		overOSDs.Spec.Replicated.Size = 4
 		objects = append(objects, overOSDs)
 	}
+
 	objects = append(objects, p)
 	switch s.Pool {
 	case "size 2":

@@ -17,9 +17,10 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// This file has what people do around a replacement, and the rule below-nearfull.
+// This file simulates what people do around the replacement of a disk: they leave for days, pull the wrong disk, and give
+// the consent to run with one copy fewer. It also checks the rule below-nearfull, which depends on that consent.
 
-// people is the state of both.
+// people holds what the user has done around replacements, and the state of the rule below-nearfull.
 type people struct {
 	// consents holds since when each OSD's request has had the consent to one copy fewer, by uuid.
 	consents map[string]time.Time
@@ -28,9 +29,9 @@ type people struct {
 	wrongNode string
 	// emptied holds the ids of the OSDs that the operator has marked out while they ran, or was allowed to stop.
 	emptied map[int]bool
-	// filledByOthers is true while a fault or the clients may be why an OSD is nearfull. Otherwise nearfullRounds counts for
-	// how long one has been.
+	// filledByOthers is true while a fault or the clients may be why an OSD is nearfull.
 	filledByOthers bool
+	// nearfullRounds counts for how long an OSD has been nearfull without an excuse.
 	nearfullRounds int
 }
 
@@ -43,7 +44,7 @@ func (s *simulation) leave(pick int) error {
 
 // pullWrongDisk swaps the working neighbour of a disk that is dead or may be pulled.
 func (s *simulation) pullWrongDisk(pick int) error {
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	// An automatic removal cannot tell a pulled disk from a dead one.
 	if err != nil || s.shape.onPVCs() || s.people.wrongDisk != nil || s.movedDisk != nil || cl.Spec.RemoveOSDsIfOutAndSafeToRemove {
 		return err
@@ -52,7 +53,7 @@ func (s *simulation) pullWrongDisk(pick int) error {
 	var neighbours []osd
 	for _, meant := range s.osds() {
 		due := s.deadDisks[meant.uuid] || meant.Annotations[names.ReadyForSwapAnnotation] != ""
-		if !due || s.pulled[meant.uuid] || meant.Annotations[names.RemoveAnnotation] != "" {
+		if !due || s.pulledDisks[meant.uuid] || meant.Annotations[names.RemoveAnnotation] != "" {
 			continue
 		}
 		neighbours = append(neighbours, slices.DeleteFunc(s.osds(), func(o osd) bool {
@@ -60,6 +61,7 @@ func (s *simulation) pullWrongDisk(pick int) error {
 			return spec.HostOf(o.Deployment) != spec.HostOf(meant.Deployment) || requested || !slices.Contains(s.ceph.RunningOSDs(), o.id)
 		})...)
 	}
+
 	if len(neighbours) == 0 {
 		return nil
 	}
@@ -76,11 +78,13 @@ func (s *simulation) pullWrongDisk(pick int) error {
 // noticesWrongDisk holds the events before which the user looks at the disks, and puts a wrong one back.
 var noticesWrongDisk = []string{"put back", "swap", "replace", "remove", "cancel", "remove failed OSDs", "dead disk", "move disk", "prune", "restore etcd", "expect progress"}
 
+// putBack undoes pullWrongDisk, if a wrong disk is out.
 func (s *simulation) putBack() {
 	disk := s.people.wrongDisk
 	if disk == nil {
 		return
 	}
+
 	s.logf("put the wrong disk back")
 	for _, other := range s.sim.Disks(s.people.wrongNode) {
 		if other.Port == disk.Port {
@@ -89,6 +93,7 @@ func (s *simulation) putBack() {
 			break
 		}
 	}
+
 	s.sim.Put(s.people.wrongNode, disk)
 	s.people.wrongDisk = nil
 	s.inv.disks = s.sim.OSDsByDisk()
@@ -99,7 +104,7 @@ func (s *simulation) awaitsConsent(o osd) bool {
 	if o.Annotations[names.ReplaceAnnotation] != spec.Confirmation(o.id) || !s.shape.has(oneDisk) && !s.shape.has(wellFilled) {
 		return false
 	}
-	cl, err := s.get(s.ctx)
+	cl, err := s.getCluster(s.ctx)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -122,15 +127,16 @@ func (s *simulation) consentAgain() error {
 	return nil
 }
 
+// consent adds the consent to run with one copy fewer to an OSD's request.
 func (s *simulation) consent(o osd) error {
 	s.logf("agree to one copy fewer for osd.%d", o.id)
 	d := o.DeepCopy()
 	d.Annotations[names.ReplaceAnnotation] = spec.OneCopyFewer.Added(spec.Confirmation(o.id))
-	return s.c.Update(s.ctx, d)
+	return s.client.Update(s.ctx, d)
 }
 
-// mayStayStopped reports whether an accepted request excuses a working OSD from running: its data has moved, it is
-// destroyed, or the user's consent is recent. The consent lasts once until the stop, and once more after it.
+// mayStayStopped reports whether a replacement may keep a working OSD stopped: its data has moved, it is destroyed, or the user's
+// consent is recent. A consent is valid for one maintenance timeout until the stop, and for another one after it.
 func (s *simulation) mayStayStopped(id int) bool {
 	i := slices.IndexFunc(s.osds(), func(o osd) bool { return o.id == id })
 	m, err := cephosd.New(s.ceph).Dump(s.ctx)
@@ -159,6 +165,7 @@ func (s *simulation) lowerMinSize() error {
 		}
 		return err
 	}
+
 	s.logf("lower the min_size, as advised")
 	s.excused(minSizeLowered)
 	err = errors.Join(setMinSize(func(cephosd.Pool) int { return 1 }), s.wait(2*time.Minute))
@@ -185,7 +192,8 @@ func (s *simulation) checkPeople() error {
 			delete(p.emptied, o.id)
 		}
 	}
-	if !s.shape.has(wellFilled) || !s.inv.blocked {
+
+	if !s.shape.has(wellFilled) || !s.inv.inUse {
 		return nil
 	}
 	return s.checkNearfull()
@@ -195,6 +203,7 @@ func (s *simulation) checkPeople() error {
 // in one round, which is sooner than the operator can end a drain.
 const nearfullLimit = 20
 
+// checkNearfull checks the rule below-nearfull: without an excuse, no OSD stays nearfull for more than nearfullLimit rounds.
 func (s *simulation) checkNearfull() error {
 	m, mapErr := cephosd.New(s.ceph).Dump(s.ctx)
 	usage, err := cephosd.New(s.ceph).DF(s.ctx)
@@ -213,7 +222,7 @@ func (s *simulation) checkNearfull() error {
 
 	i := slices.IndexFunc(usage.Nodes, func(o cephosd.NodeUsage) bool { return o.Utilization > 100*m.NearfullRatio })
 	p.filledByOthers = faultMovesData || p.filledByOthers && i >= 0
-	if i < 0 || s.excused(filledByOthers.when(p.filledByOthers)) || s.round-s.lastFault <= graceRounds || s.round <= max(s.apiErrors, s.cephErrors) {
+	if i < 0 || s.excused(filledByOthers.when(p.filledByOthers)) || s.round-s.lastFault <= graceRounds || s.round <= max(s.apiErrorsUntil, s.cephErrorsUntil) {
 		p.nearfullRounds = 0
 		return nil
 	}
@@ -234,6 +243,7 @@ func (s *simulation) isUnevenlyFilled(usage cephosd.Usage, nearfull float64) boo
 	const unevenPoints = 3
 	for _, o := range usage.Nodes {
 		excess := o.Utilization - nearfull
+		// The disk was swapped, and has less than two thirds of the average size.
 		muchSmaller := s.swaps.ports[o.ID] != 0 && 3*o.KB*int64(len(usage.Nodes)) < 2*usage.Summary.TotalKB
 		if excess > unevenPoints || (excess > 0 && !muchSmaller) {
 			return false
@@ -245,25 +255,76 @@ func (s *simulation) isUnevenlyFilled(usage cephosd.Usage, nearfull float64) boo
 	return fitsEvenly && !s.anyPG("toofull") && !slices.ContainsFunc(s.ceph.Pools(), s.ceph.WritesStop)
 }
 
+// A replacement keeps all rules although the user leaves, pulls the wrong disk, or loses a second disk.
 func TestPeopleAroundAReplacement(t *testing.T) {
 	testlevel.Slow(t)
-	progress := event{"expect progress", 0, 0}
+	progress := event{Kind: "expect progress"}
 	for name, h := range map[string]history{
-		"the user leaves after the consent": {shape{3, "raw, well filled", "size 3"}, 0, 1, []event{{"replace", 0, 8}, {"leave", 1, 8}, progress}},
-		"a drain would overfill":            {shape{4, "raw, well filled", "size 3"}, 0, 1, []event{{"replace", 1, 40}, {"leave", 0, 8}, progress}},
-		"the wrong disk": {shape{3, "encrypted, well filled, swap is the request", "size 3"}, 0, 1, []event{
-			{"dead disk", 0, 4}, {"wrong disk", 0, 30}, {"leave", 0, 0}, {"put back", 0, 8}, progress,
+		"the user leaves after the consent": {
+			shape: shape{Nodes: 3, OSDs: "raw, well filled", Pool: "size 3"},
+			Order: 1,
+			Events: []event{
+				{Kind: "replace", Rounds: 8},
+				{Kind: "leave", Pick: 1, Rounds: 8},
+				progress,
+			},
+		},
+		"a drain would overfill": {shape{Nodes: 4, OSDs: "raw, well filled", Pool: "size 3"}, 0, 1, []event{
+			{Kind: "replace", Pick: 1, Rounds: 40},
+			{Kind: "leave", Rounds: 8},
+			progress,
 		}},
-		"the wrong disk after the consent": {shape{3, "raw, well filled, swap is the request", "size 3"}, 20, 1, []event{
-			{"replace", 0, 20}, {"wrong disk", 0, 30}, {"leave", 0, 0}, {"put back", 0, 8}, progress,
-		}},
-		"a second disk dies after the stop": {shape{3, "raw, one disk", "size 3"}, 0, 1, []event{{"replace", 0, 20}, {"dead disk", 1, 8}, progress}},
-		"a second disk dies after the first": {shape{3, "raw, one disk", "size 3"}, 0, 1, []event{
-			{"dead disk", 0, 4}, {"replace", 0, 8}, {"dead disk", 1, 8}, progress,
-		}},
-		"Ceph runs out of room before the destroy": {shape{3, "encrypted, Ceph 19, well filled, swap is the request", "size 2"}, 0, 78, []event{
-			{"dead disk", 37, 4}, {"drain", 35, 8}, progress,
-		}},
+		"the wrong disk": {
+			shape: shape{Nodes: 3, OSDs: "encrypted, well filled, swap is the request", Pool: "size 3"},
+			Order: 1,
+			Events: []event{
+				{Kind: "dead disk", Rounds: 4},
+				{Kind: "wrong disk", Rounds: 30},
+				{Kind: "leave"},
+				{Kind: "put back", Rounds: 8},
+				progress,
+			},
+		},
+		"the wrong disk after the consent": {
+			shape: shape{Nodes: 3, OSDs: "raw, well filled, swap is the request", Pool: "size 3"},
+			Lag:   20,
+			Order: 1,
+			Events: []event{
+				{Kind: "replace", Rounds: 20},
+				{Kind: "wrong disk", Rounds: 30},
+				{Kind: "leave"},
+				{Kind: "put back", Rounds: 8},
+				progress,
+			},
+		},
+		"a second disk dies after the stop": {
+			shape: shape{Nodes: 3, OSDs: "raw, one disk", Pool: "size 3"},
+			Order: 1,
+			Events: []event{
+				{Kind: "replace", Rounds: 20},
+				{Kind: "dead disk", Pick: 1, Rounds: 8},
+				progress,
+			},
+		},
+		"a second disk dies after the first": {
+			shape: shape{Nodes: 3, OSDs: "raw, one disk", Pool: "size 3"},
+			Order: 1,
+			Events: []event{
+				{Kind: "dead disk", Rounds: 4},
+				{Kind: "replace", Rounds: 8},
+				{Kind: "dead disk", Pick: 1, Rounds: 8},
+				progress,
+			},
+		},
+		"Ceph runs out of room before the destroy": {
+			shape: shape{Nodes: 3, OSDs: "encrypted, Ceph 19, well filled, swap is the request", Pool: "size 2"},
+			Order: 78,
+			Events: []event{
+				{Kind: "dead disk", Pick: 37, Rounds: 4},
+				{Kind: "drain", Pick: 35, Rounds: 8},
+				progress,
+			},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if log, err := h.play(t); err != nil {

@@ -22,28 +22,32 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
+// This file simulates an application that deletes and undeletes PVCs, and checks the rules undelete-works and retention-ends.
+
 // The application's PVCs are in appNamespace and have appClass.
 const appNamespace, appClass = "shop", "block"
 
 // forever is later than any history.
 var forever = time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// claims is what the application may expect of its volumes.
+// claims tracks an application's PVCs, and for how long it may expect the volume of a deleted one to be kept.
 type claims struct {
 	// keepUntil has the time before which each existing volume must not be removed.
 	keepUntil map[string]time.Time
 	// protected names the volumes whose PVCs were deleted under protection, since the StorageClass last changed.
 	// retained names those whose owner has set Retain.
 	protected, retained []string
-	turnedOff           bool
+	// turnedOff is true while the StorageClass exists without a retention time.
+	turnedOff bool
 	// changes counts what the application and the CSI driver have done.
 	changes int
 }
 
+// appClaim returns one of the application's two PVCs.
 func appClaim(pick int) kit.Key { return kit.Key{Namespace: appNamespace, Name: among(pick, "a", "b")} }
 
 func (s *simulation) appVolumes() (all []*corev1.PersistentVolume) {
-	if err := kube.Each(s.ctx, s.c, &corev1.PersistentVolumeList{}, func(pv *corev1.PersistentVolume) {
+	if err := kube.Each(s.ctx, s.client, &corev1.PersistentVolumeList{}, func(pv *corev1.PersistentVolume) {
 		if pv.Spec.StorageClassName == appClass {
 			all = append(all, pv)
 		}
@@ -53,7 +57,8 @@ func (s *simulation) appVolumes() (all []*corev1.PersistentVolume) {
 	return all
 }
 
-// setRetention edits, creates or deletes the StorageClass.
+// setRetention sets the retention time of the StorageClass, which it creates if needed. "off" leaves the class without one,
+// and "deleted" deletes it.
 func (s *simulation) setRetention(retention string) error {
 	s.logf("the StorageClass's retention is %s", retention)
 	s.claims.changes++
@@ -61,14 +66,14 @@ func (s *simulation) setRetention(retention string) error {
 	s.claims.turnedOff = retention == "off"
 	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: appClass}, Provisioner: volumes.RBD}
 	if retention == "deleted" {
-		return client.IgnoreNotFound(s.c.Delete(s.ctx, class))
+		return client.IgnoreNotFound(s.client.Delete(s.ctx, class))
 	} else if retention != "off" {
 		class.Annotations = map[string]string{names.KeepDeletedAnnotation: retention}
 	}
-	if s.c.Create(s.ctx, class) == nil {
+	if s.client.Create(s.ctx, class) == nil {
 		return nil
 	}
-	return s.c.Update(s.ctx, class)
+	return s.client.Update(s.ctx, class)
 }
 
 // toggleClaim deletes a PVC, or creates it with a new volume.
@@ -78,24 +83,27 @@ func (s *simulation) toggleClaim(pick int) error {
 			return err
 		}
 	}
+
 	s.claims.changes++
 	key := appClaim(pick)
-	pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](s.ctx, s.c, key)
+	pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](s.ctx, s.client, key)
 	if err != nil {
 		return err
 	}
+
 	if pvc != nil {
-		return s.deleteClaim(pvc, pick%8 >= 6)
+		retain := pick%8 >= 6
+		return s.deleteClaim(pvc, retain)
 	}
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("pv-", s.claims.changes)}}
 	s.logf("create PVC %s with %s", key, pv.Name)
 	pvc = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}
 	pvc.Spec.VolumeName, s.claims.keepUntil[pv.Name] = pv.Name, forever
-	err = s.c.Create(s.ctx, pvc)
+	err = s.client.Create(s.ctx, pvc)
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: volumes.RBD, VolumeAttributes: map[string]string{"clusterID": s.ns, "pool": "p"}}
 	pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: key.Namespace, Name: key.Name, UID: pvc.UID}
 	pv.Spec.StorageClassName, pv.Spec.PersistentVolumeReclaimPolicy = appClass, corev1.PersistentVolumeReclaimDelete
-	return errors.Join(err, s.c.Create(s.ctx, pv), s.moveVolumes())
+	return errors.Join(err, s.client.Create(s.ctx, pv), s.moveVolumes())
 }
 
 // deleteClaim deletes a PVC. With retain, its owner first makes sure that the volume has that policy.
@@ -111,12 +119,12 @@ func (s *simulation) deleteClaim(pvc *corev1.PersistentVolumeClaim, retain bool)
 		if retain {
 			s.claims.retained = append(s.claims.retained, pv.Name)
 			pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
-			if err := s.c.Update(s.ctx, pv); err != nil {
+			if err := s.client.Update(s.ctx, pv); err != nil {
 				return err
 			}
 		}
 	}
-	return s.c.Delete(s.ctx, pvc)
+	return s.client.Delete(s.ctx, pvc)
 }
 
 // withAppClaims adds the application's PVCs, for which the operator has a second cache, to what the watches see.
@@ -137,7 +145,7 @@ func (s *simulation) runUndelete(p *plugin.Plugin, key kit.Key, name string) err
 	if err := s.moveVolumes(); err != nil {
 		return err
 	}
-	_, err := volume.Finish(s.ctx, s.c, name)
+	_, err := volume.Finish(s.ctx, s.client, name)
 	return err
 }
 
@@ -149,6 +157,7 @@ func (s *simulation) undelete(pick int) error {
 			deleted = append(deleted, pv)
 		}
 	}
+
 	pv := among(pick, deleted...)
 	if pv == nil {
 		return nil
@@ -157,7 +166,8 @@ func (s *simulation) undelete(pick int) error {
 	writes, key := 0, kit.Key{Namespace: appNamespace, Name: pv.Spec.ClaimRef.Name}
 	p := &plugin.Plugin{Client: s.store.Failing(func(verb, _ string, _ kit.Key) error {
 		if verb != "get" && verb != "list" {
-			if writes++; writes == among(pick/2, 0, 0, 3, 4) {
+			writes++
+			if writes == among(pick/2, 0, 0, 3, 4) { // 0 interrupts nothing
 				return errors.New("interrupted")
 			}
 		}
@@ -181,7 +191,7 @@ func (s *simulation) moveVolumes() error {
 	}
 	for _, pv := range s.appVolumes() {
 		ref, phase := pv.Spec.ClaimRef, corev1.VolumeReleased
-		pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](s.ctx, s.c, kit.Key{Namespace: ref.Namespace, Name: ref.Name})
+		pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](s.ctx, s.client, kit.Key{Namespace: ref.Namespace, Name: ref.Name})
 		if pvc != nil && pvc.UID == ref.UID {
 			phase = corev1.VolumeBound
 		}
@@ -194,14 +204,14 @@ func (s *simulation) moveVolumes() error {
 			}
 			delete(s.claims.keepUntil, pv.Name)
 			s.claims.changes++
-			err = s.c.Delete(s.ctx, pv)
+			err = s.client.Delete(s.ctx, pv)
 		case phase != pv.Status.Phase:
 			if phase == corev1.VolumeReleased {
 				s.claims.keepUntil[pv.Name] = s.promisedUntil(pv)
 			}
 			pv.Status.Phase = phase
 			s.claims.changes++
-			err = s.c.Status().Update(s.ctx, pv)
+			err = s.client.Status().Update(s.ctx, pv)
 		}
 		if err != nil {
 			return err
@@ -221,7 +231,7 @@ func (s *simulation) promisedUntil(pv *corev1.PersistentVolume) time.Time {
 		retention, _ := volumes.ParseRetention(pv.Labels[names.RetentionLabel])
 		return s.operator.Now().Add(retention)
 	case protected:
-		return forever // the operator has let it go, so its removal breaks the rule undelete-works
+		return forever // the operator has released the PVC without keeping its volume, so a removal must fail the history
 	}
 	return s.operator.Now()
 }
@@ -232,25 +242,34 @@ func (s *simulation) endClaims() error {
 		return nil
 	}
 	deleteAll := func() error {
-		return errors.Join(s.c.DeleteAllOf(s.ctx, &corev1.PersistentVolumeClaim{}, client.InNamespace(appNamespace)), s.moveVolumes())
+		return errors.Join(s.client.DeleteAllOf(s.ctx, &corev1.PersistentVolumeClaim{}, client.InNamespace(appNamespace)), s.moveVolumes())
 	}
+
 	for _, pv := range s.appVolumes() {
 		if key := (kit.Key{Namespace: appNamespace, Name: pv.Spec.ClaimRef.Name}); pv.Annotations[names.UndeletingAnnotation] != "" {
-			err := errors.Join(deleteAll(), s.idle(), s.wait(2*time.Minute), s.runUndelete(&plugin.Plugin{Client: s.c}, key, pv.Name), s.idle())
+			err := errors.Join(
+				deleteAll(),
+				s.idle(),
+				s.wait(2*time.Minute),
+				s.runUndelete(&plugin.Plugin{Client: s.client}, key, pv.Name),
+				s.idle(),
+			)
 			if err != nil {
 				return fmt.Errorf("rule retention-ends: an undelete cannot be finished: %w", err)
 			}
 		}
 	}
+
 	if err := errors.Join(s.setRetention("off"), deleteAll(), s.idle(), s.wait(3*time.Hour), s.idle(), s.setRetention("deleted")); err != nil {
 		return err
 	}
 	for _, name := range s.claims.retained {
 		delete(s.claims.keepUntil, name)
-		if err := s.c.Delete(s.ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}); client.IgnoreNotFound(err) != nil {
+		if err := s.client.Delete(s.ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}); client.IgnoreNotFound(err) != nil {
 			return err
 		}
 	}
+
 	if left := s.appVolumes(); len(left) > 0 {
 		return fmt.Errorf("rule retention-ends: a volume is left: %s with %v and %v", left[0].Name, left[0].Labels, left[0].Annotations)
 	}
@@ -258,16 +277,33 @@ func (s *simulation) endClaims() error {
 }
 
 // TestUndeleteHistory has what random histories seldom do: an interrupted undelete outlasts the retention time.
+// The expected lines of the log show that the picks still select those cases.
 func TestUndeleteHistory(t *testing.T) {
 	testlevel.Slow(t)
-	log, err := history{shape{3, "raw", "size 3"}, 20, 1, []event{
-		{"claim", 0, 0}, {"claim", 1, 4}, {"crash", 0, 0}, {"claim", 0, 0}, {"claim", 1, 4}, {"undelete", 6, 0}, {"retention", 5, 0},
-		{"wait", 1, 4}, {"undelete", 0, 4}, {"claim", 0, 4}, {"retention", 4, 4}, {"undelete", 0, 4},
-		{"retention", 0, 4}, {"claim", 6, 4},
-	}}.play(t)
+	log, err := history{
+		shape: shape{Nodes: 3, OSDs: "raw", Pool: "size 3"},
+		Lag:   20,
+		Order: 1,
+		Events: []event{
+			{Kind: "claim"},
+			{Kind: "claim", Pick: 1, Rounds: 4},
+			{Kind: "crash"},
+			{Kind: "claim"},
+			{Kind: "claim", Pick: 1, Rounds: 4},
+			{Kind: "undelete", Pick: 6},
+			{Kind: "retention", Pick: 5},
+			{Kind: "wait", Pick: 1, Rounds: 4},
+			{Kind: "undelete", Rounds: 4},
+			{Kind: "claim", Rounds: 4},
+			{Kind: "retention", Pick: 4, Rounds: 4},
+			{Kind: "undelete", Rounds: 4},
+			{Kind: "retention", Rounds: 4},
+			{Kind: "claim", Pick: 6, Rounds: 4},
+		},
+	}.play(t)
 	for _, line := range []string{"undelete PVC shop/a with pv-2: changing", "the driver removes pv-4", "retained: true", "undelete PVC shop/a with pv-2: <nil>"} {
 		if err != nil || !strings.Contains(log, line) {
-			t.Fatalf("%v, or the log lacks %q:\n%s", err, line, log)
+			t.Fatalf("want no error and %q in the log, got %v and:\n%s", line, err, log)
 		}
 	}
 }

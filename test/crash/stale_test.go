@@ -17,20 +17,25 @@ import (
 func TestStaleCaches(t *testing.T) {
 	testlevel.Slow(t)
 	for _, c := range []struct {
-		name string
-		o    options
-		acts func(bs fixtures) []kittest.Act
+		name    string
+		options options
+		acts    []kittest.Act
 	}{
-		{"create", options{nodes: 3, disks: 1}, func(bs fixtures) []kittest.Act { return []kittest.Act{threeNodeCluster(bs), expectReady(bs, 3, 3)} }},
-		{"delete", options{nodes: 3, disks: 1, setupKey: "three nodes"}, func(bs fixtures) []kittest.Act {
-			return []kittest.Act{setup(threeNodeCluster(bs)), confirm(bs), remove(bs), deleted(bs, 0)}
-		}},
+		{
+			name:    "create",
+			options: options{nodes: 3, disks: 1},
+			acts:    []kittest.Act{threeNodeCluster(), expectReady(counts{osds: 3, mons: 3})},
+		},
+		{
+			name:    "delete",
+			options: options{nodes: 3, disks: 1, setupKey: "three nodes"},
+			acts:    []kittest.Act{setup(threeNodeCluster()), confirmCleanup(), deleteCluster(), expectDeleted(0)},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			bs := fixtures{}
 			s := kittest.Scenario{
-				World: func(t testing.TB) *kittest.World { return bs.world(t, c.o) }, Acts: c.acts(bs), Settle: 65 * time.Second,
-				Setups: &setups, Begin: c.o.setupKey,
+				World: func(t testing.TB) *kittest.World { return newWorld(t, c.options) }, Acts: c.acts, Settle: 65 * time.Second,
+				Setups: &setups, Begin: c.options.setupKey,
 			}
 			want, err := kittest.Play(t, s, 0, kittest.Before)
 			if err != nil {
@@ -39,7 +44,7 @@ func TestStaleCaches(t *testing.T) {
 			for _, seed := range kittest.Seeds(t, 1) {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					t.Parallel()
-					got, err := kittest.Play(t, bs.withStaleCache(s, c.o, uint64(seed+1)), 0, kittest.Before)
+					got, err := kittest.Play(t, withStaleCache(s, c.options, uint64(seed+1)), 0, kittest.Before)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -53,18 +58,21 @@ func TestStaleCaches(t *testing.T) {
 }
 
 // withStaleCache returns a scenario whose steps are observed through a lagging cache.
-func (bs fixtures) withStaleCache(s kittest.Scenario, o options, seed uint64) kittest.Scenario {
+func withStaleCache(s kittest.Scenario, o options, seed uint64) kittest.Scenario {
 	o.lag, o.seed = 40, seed
-	late := kittest.Scenario{Settle: s.Settle, Rounds: 3000, Acts: s.Acts, World: func(t testing.TB) *kittest.World { return bs.world(t, o) }}
+	late := kittest.Scenario{Settle: s.Settle, Rounds: 3000, Acts: s.Acts, World: func(t testing.TB) *kittest.World { return newWorld(t, o) }}
 	if s.Begin == "" {
 		return late
 	}
+
+	// Begin with a copy of the shared setup, which has run without lag, and play only the remaining steps.
 	late.World = func(t testing.TB) *kittest.World {
 		begun, now := kittest.Begin(t, s)
 		w := begun.Data.(*fixture).attach(&kittest.World{}, o)
 		w.Start = now
 		return w
 	}
+
 	late.Acts = nil
 	for _, a := range s.Acts {
 		if !a.Setup {

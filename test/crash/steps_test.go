@@ -18,24 +18,31 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
-// threeNodeCluster creates a cluster on three nodes.
-func threeNodeCluster(bs fixtures, change ...func(*cephv1.CephCluster)) kittest.Act {
-	return bs.act("create", func(ctx context.Context, b *fixture) error { return b.c.Create(ctx, b.cluster(3, change...)) })
+// This file has the steps and checks that many scenarios share.
+
+// threeNodeCluster creates a cluster with OSDs on the first three nodes.
+func threeNodeCluster(change ...func(*cephv1.CephCluster)) kittest.Act {
+	return act("create", func(ctx context.Context, f *fixture) error { return f.client.Create(ctx, f.cluster(3, change...)) })
 }
 
-// expectReady checks the result of the previous step.
-func expectReady(bs fixtures, osds, mons int, more ...func(ctx context.Context, b *fixture) error) kittest.Act {
-	return asCheck(bs.act("verify", func(ctx context.Context, b *fixture) error {
-		err := b.ready(ctx, osds, mons)
-		for _, m := range more {
-			err = errors.Join(err, m(ctx, b))
+// counts is how many OSDs are up, and how many mons are in quorum.
+type counts struct{ osds, mons int }
+
+// expectReady checks that the previous step has left the cluster Ready with these counts, and runs any further checks.
+func expectReady(want counts, checks ...func(ctx context.Context, f *fixture) error) kittest.Act {
+	return asCheck(act("verify", func(ctx context.Context, f *fixture) error {
+		err := f.ready(ctx, want.osds, want.mons)
+		for _, check := range checks {
+			err = errors.Join(err, check(ctx, f))
 		}
 		return err
 	}))
 }
 
+// setup marks a step as preparation, during which the operator does not crash.
 func setup(a kittest.Act) kittest.Act { a.Setup = true; return a }
 
+// asCheck marks a step as one that changes nothing, so the operator does not run after it.
 func asCheck(a kittest.Act) kittest.Act { a.ReadOnly = true; return a }
 
 // shortTimeouts makes mons fail over within a minute.
@@ -45,16 +52,16 @@ func shortTimeouts(cl *cephv1.CephCluster) {
 }
 
 // monNode returns the node a mon is pinned to.
-func monNode(ctx context.Context, b *fixture, id string) (string, error) {
+func monNode(ctx context.Context, f *fixture, id string) (string, error) {
 	var d appsv1.Deployment
-	err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph-mon-" + id}, &d)
+	err := f.client.Get(ctx, client.ObjectKey{Namespace: f.ns, Name: "rook-ceph-mon-" + id}, &d)
 	return d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname], err
 }
 
-// monsAre checks which mons in the monmap are running.
-func monsAre(want string) func(ctx context.Context, b *fixture) error {
-	return func(_ context.Context, b *fixture) error {
-		got := b.ceph.RunningMons()
+// monsAre checks which mons in the monmap are running. want lists them in order, as in "a,b,c".
+func monsAre(want string) func(ctx context.Context, f *fixture) error {
+	return func(_ context.Context, f *fixture) error {
+		got := f.ceph.RunningMons()
 		slices.Sort(got)
 		if s := strings.Join(got, ","); s != want {
 			return fmt.Errorf("mons %s, want %s", s, want)
@@ -63,23 +70,25 @@ func monsAre(want string) func(ctx context.Context, b *fixture) error {
 	}
 }
 
-// pool creates a pool. From then on, no PG may be inactive.
-func pool(bs fixtures) kittest.Act {
-	return setup(bs.act("pool", func(ctx context.Context, b *fixture) error {
-		if _, err := b.ceph.Mon(ctx, ceph.Cmd("osd pool create", "pool", "data", "pg_num", 8)); err != nil {
+// createPool creates a pool with data. From then on, no PG may be inactive.
+func createPool() kittest.Act {
+	return setup(act("pool", func(ctx context.Context, f *fixture) error {
+		if _, err := f.ceph.Mon(ctx, ceph.Cmd("osd pool create", "pool", "data", "pg_num", 8)); err != nil {
 			return err
 		}
-		b.ceph.Settle()
-		b.ceph.PutData("data", 100, 1<<20)
-		b.inv.strict = true
+		f.ceph.Settle()
+		f.ceph.PutData("data", 100, 1<<20)
+		f.inv.pgsMustBeActive = true
 		return nil
 	}))
 }
 
-func savePods(bs fixtures) kittest.Act {
-	return setup(bs.act("note", func(ctx context.Context, b *fixture) (err error) { b.savedPods, err = b.daemonPods(ctx); return err }))
+// savePods sets fixture.savedPods.
+func savePods() kittest.Act {
+	return setup(act("note", func(ctx context.Context, f *fixture) (err error) { f.savedPods, err = f.daemonPods(ctx); return err }))
 }
 
+// with sets a key in a map that may be nil, and returns the map.
 func with(m map[string]string, k, v string) map[string]string {
 	if m == nil {
 		m = map[string]string{}

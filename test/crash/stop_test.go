@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -21,31 +20,34 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/testing/statustest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
+// These tests stop and start the whole cluster, and put single nodes into maintenance.
+
 // annotate sets an annotation of the CephCluster, or removes it if the value is "".
-func (b *fixture) annotate(ctx context.Context, key, value string) error {
-	return b.edit(ctx, func(cl *cephv1.CephCluster) {
-		if cl.Annotations = with(cl.Annotations, key, value); value == "" {
+func (f *fixture) annotate(ctx context.Context, key, value string) error {
+	return f.editCluster(ctx, func(cl *cephv1.CephCluster) {
+		cl.Annotations = with(cl.Annotations, key, value)
+		if value == "" {
 			delete(cl.Annotations, key)
 		}
 	})
 }
 
-func (b *fixture) isStopped(ctx context.Context) error {
-	cl, err := b.get(ctx)
-	pods, podErr := b.daemonPods(ctx)
+// isStopped returns an error unless the phase is Stopped, no daemon has a pod, and the cluster does not count as degraded.
+func (f *fixture) isStopped(ctx context.Context) error {
+	cl, err := f.getCluster(ctx)
+	pods, podErr := f.daemonPods(ctx)
 	if cl.Status.Phase != "Stopped" || len(pods) > 0 || cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionDegraded) {
-		return fmt.Errorf("phase %s (%s), pods %v", cl.Status.Phase, cl.Status.Message, pods)
+		return fmt.Errorf("want a stopped cluster, got phase %s (%s), pods %v", cl.Status.Phase, cl.Status.Message, pods)
 	}
 	return errors.Join(err, podErr)
 }
 
-// noOut lists where Ceph has that flag, other than on buckets.
-func (b *fixture) noOut(ctx context.Context) (who []string) {
-	m, _ := cephosd.New(b.ceph).Dump(ctx)
+// noOut lists where Ceph has the flag noout: "cluster", and single OSDs. It leaves out CRUSH buckets.
+func (f *fixture) noOut(ctx context.Context) (who []string) {
+	m, _ := cephosd.New(f.ceph).Dump(ctx)
 	if slices.Contains(m.FlagsSet, "noout") {
 		who = append(who, "cluster")
 	}
@@ -57,19 +59,19 @@ func (b *fixture) noOut(ctx context.Context) (who []string) {
 	return who
 }
 
+// Wherever the operator crashes, a stop ends all daemons, and a start brings the same mons back and clears noout.
 func TestStopAndStart(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	run(t, bs, options{nodes: 3, disks: 1},
-		setup(threeNodeCluster(bs, shortTimeouts, managePodBudgets)),
-		bs.act("stop", func(ctx context.Context, b *fixture) error {
-			b.inv.lost = true
-			return b.annotate(ctx, names.StopAnnotation, downtime.Stop)
+	run(t, options{nodes: 3, disks: 1},
+		setup(threeNodeCluster(shortTimeouts, managePodBudgets)),
+		act("stop", func(ctx context.Context, f *fixture) error {
+			f.inv.quorumMayBeLost = true
+			return f.annotate(ctx, names.StopAnnotation, downtime.Stop)
 		}),
-		asCheck(bs.act("stopped", func(ctx context.Context, b *fixture) error { return b.isStopped(ctx) })),
-		bs.act("start", func(ctx context.Context, b *fixture) error { return b.annotate(ctx, names.StopAnnotation, "") }),
-		expectReady(bs, 3, 3, monsAre("a,b,c"), func(ctx context.Context, b *fixture) error {
-			if who := b.noOut(ctx); len(who) > 0 {
+		asCheck(act("stopped", func(ctx context.Context, f *fixture) error { return f.isStopped(ctx) })),
+		act("start", func(ctx context.Context, f *fixture) error { return f.annotate(ctx, names.StopAnnotation, "") }),
+		expectReady(counts{osds: 3, mons: 3}, monsAre("a,b,c"), func(ctx context.Context, f *fixture) error {
+			if who := f.noOut(ctx); len(who) > 0 {
 				return fmt.Errorf("noout is left on %v", who)
 			}
 			return nil
@@ -77,56 +79,20 @@ func TestStopAndStart(t *testing.T) {
 	)
 }
 
-// story is a history whose steps have expectations.
-type story struct {
-	*simulation
-	t *testing.T
-}
-
-func newStory(t *testing.T) story {
+// newStopStory begins a parallel test with four nodes, eight OSDs and the filesystem "fs".
+func newStopStory(t *testing.T) story {
 	t.Parallel()
-	s, err := history{shape: shape{4, "raw", "filesystem"}}.begin(t)
+	s, err := history{shape: shape{Nodes: 4, OSDs: "raw", Pool: "filesystem"}}.begin(t)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return story{s, t}
+	return story{simulation: s, t: t}
 }
 
-func (s story) must(errs ...error) {
-	s.t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		s.t.Fatalf("%v\n%s%s", err, &s.log, s.conditions())
-	}
-}
-
-func (s story) expect(what string, got, want any) {
-	s.t.Helper()
-	if fmt.Sprint(got) != fmt.Sprint(want) {
-		s.must(fmt.Errorf("%s: got %v, want %v", what, got, want))
-	}
-}
-
-func (s story) says(condition string, text string) {
-	s.t.Helper()
-	cl, err := s.get(s.ctx)
-	if c := statustest.Find(cl, condition); c == nil || !strings.Contains(c.Message, text) {
-		s.must(err, fmt.Errorf("condition %s is %+v, want %q", condition, c, text))
-	}
-}
-
-func (s story) ask(value string) {
+// setStop sets the annotation that stops the cluster, and runs until the operator is idle. "" starts the cluster again.
+func (s story) setStop(value string) {
 	s.t.Helper()
 	s.must(s.annotate(s.ctx, names.StopAnnotation, value), s.idle())
-}
-
-func (s story) deployment(name string, change func(*appsv1.Deployment)) *appsv1.Deployment {
-	s.t.Helper()
-	d := &appsv1.Deployment{}
-	if s.must(s.c.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: "rook-ceph-" + name}, d)); change != nil {
-		change(d)
-		s.must(s.c.Update(s.ctx, d))
-	}
-	return d
 }
 
 func (s story) maxMDS() int {
@@ -135,14 +101,9 @@ func (s story) maxMDS() int {
 	return f.MDSMap.MaxMDS
 }
 
-func (s story) osdsIn() (n int) {
-	m, err := cephosd.New(s.ceph).Dump(s.ctx)
-	s.must(err)
-	return len(slices.DeleteFunc(m.OSDs, func(o cephosd.OSD) bool { return !bool(o.In) }))
-}
-
-// steps returns the kinds of daemons that were scaled, and the changes of Ceph, since the effect with an index.
-func (s story) steps(from int) (list []string) {
+// shutdownSteps summarizes what the shutdown controller has done since the effect with the index from: the types of daemons that
+// it has scaled, other than exporters, and its changes of noout and of a filesystem's flag down.
+func (s story) shutdownSteps(from int) (list []string) {
 	for _, e := range s.operator.Effects()[from:] {
 		if words := strings.Split(e.What, "-"); e.Controller == "shutdown" && len(words) > 3 && words[1] == "ceph" {
 			list = append(list, words[2])
@@ -156,170 +117,207 @@ func (s story) steps(from int) (list []string) {
 // attachment returns a VolumeAttachment of one of the cluster's volumes, which has yet to be created.
 func (s story) attachment() *storagev1.VolumeAttachment {
 	var volumes corev1.PersistentVolumeList
-	s.must(s.c.List(s.ctx, &volumes))
+	s.must(s.client.List(s.ctx, &volumes))
 	return &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Spec: storagev1.VolumeAttachmentSpec{
 		NodeName: "worker", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &volumes.Items[0].Name},
 	}}
 }
 
+// A stop waits for an attached volume, and then stops the daemons from the MDS to the mons. A start goes in the opposite order.
 func TestStopWaitsForVolumesAndKeepsTheOrder(t *testing.T) {
-	s := newStory(t)
+	s := newStopStory(t)
 	attachment := s.attachment()
-	s.ask("yes")
-	s.says(names.ConditionStopped, `has the value "yes"`)
-	s.must(s.c.Create(s.ctx, attachment))
-	s.ask(downtime.Stop)
+	s.setStop("yes")
+	s.expectMessage(names.ConditionStopped, `has the value "yes"`)
+	s.must(s.client.Create(s.ctx, attachment))
+	s.setStop(downtime.Stop)
 	s.must(s.wait(time.Hour), s.healthy())
-	s.says(names.ConditionStopped, " on worker")
+	s.expectMessage(names.ConditionStopped, " on worker")
 
 	from := len(s.operator.Effects())
-	s.must(s.c.Delete(s.ctx, attachment), s.wait(time.Minute), s.idle(), s.isStopped(s.ctx), s.wait(50*time.Hour), s.operator.Steady(s.ctx))
-	s.expect("the stop", s.steps(from), "[setting noout setting down of filesystem fs to true mds osd mgr mon]")
-	s.says(names.ComponentOSD, "cluster start")
+	s.must(
+		s.client.Delete(s.ctx, attachment),
+		s.wait(time.Minute),
+		s.idle(),
+		s.isStopped(s.ctx),
+		s.wait(50*time.Hour),
+		s.operator.Steady(s.ctx),
+	)
+	s.expect("the stop", s.shutdownSteps(from), "[setting noout setting down of filesystem fs to true mds osd mgr mon]")
+	s.expectMessage(names.ComponentOSD, "cluster start")
 
 	from = len(s.operator.Effects())
-	s.ask("")
+	s.setStop("")
 	s.must(s.wait(time.Minute), s.healthy(), monsAre("a,b,c")(s.ctx, s.fixture))
-	s.expect("the start", s.steps(from), "[mon mgr osd mds clearing noout setting down of filesystem fs to false]")
+	s.expect("the start", s.shutdownSteps(from), "[mon mgr osd mds clearing noout setting down of filesystem fs to false]")
 	s.must(s.steady(), s.sameAsFresh())
 }
 
+// The user has set noout, taken the filesystem down, and stopped osd.0 and mon c. A start undoes none of that.
 func TestStartKeepsWhatTheUserDid(t *testing.T) {
-	s := newStory(t)
+	s := newStopStory(t)
 	s.must(cephosd.SetFlag("noout").Do(s.ctx, s.ceph), fs.Set("fs", "down", true).Do(s.ctx, s.ceph))
-	s.lastFault = s.round
-	s.deployment("osd-0", func(d *appsv1.Deployment) {
+	s.lastFault = s.round // an outage in the next rounds is the user's doing
+	s.editDeployment("osd-0", func(d *appsv1.Deployment) {
 		d.Spec.Replicas, d.Labels[names.DoNotReconcileLabel] = new(int32(0)), "true"
 	})
-	s.ask(downtime.Stop)
+	s.setStop(downtime.Stop)
 	s.must(s.isStopped(s.ctx))
 	// As `maintenance start` does, to work on the store.
-	s.deployment("mon-c", func(d *appsv1.Deployment) {
+	s.editDeployment("mon-c", func(d *appsv1.Deployment) {
 		d.Annotations[names.StoppedForRepairAnnotation], d.Labels[names.DoNotReconcileLabel] = "stopped", "true"
 	})
-	s.ask("")
+	s.setStop("")
 	s.must(s.wait(time.Hour), monsAre("a,b")(s.ctx, s.fixture))
-	s.expect("noout, max_mds and OSDs", []any{s.noOut(s.ctx), s.maxMDS(), s.ceph.RunningOSDs()}, "[[cluster] 0 [1 2 3 4 5 6 7]]")
+	s.expect("noout", s.noOut(s.ctx), "[cluster]")
+	s.expect("max_mds", s.maxMDS(), 0)
+	s.expect("running OSDs", s.ceph.RunningOSDs(), "[1 2 3 4 5 6 7]")
 }
 
+// A dead node delays the stop and the start, but prevents neither.
 func TestStopAndStartWithoutANode(t *testing.T) {
-	s := newStory(t)
-	s.power(s.node(1), false)
-	s.ask(downtime.Stop)
+	s := newStopStory(t)
+	s.powerOff(s.node(1))
+	s.setStop(downtime.Stop)
 	s.must(s.wait(2*time.Minute), s.wait(2*time.Minute), s.wait(2*time.Minute))
-	s.says(names.ConditionStopped, "these may still run on their nodes: rook-ceph-")
+	s.expectMessage(names.ConditionStopped, "these may still run on their nodes: rook-ceph-")
+
 	s.must(s.wait(50 * time.Hour))
-	s.ask("")
-	s.says(names.ConditionStopped, "the start waits up to 5m0s for osd.")
-	s.must(s.cordon(s.node(2), true), s.wait(time.Minute))
-	s.expect("mons and OSDs that run during a drain", []int{len(s.ceph.RunningMons()), len(s.ceph.RunningOSDs())}, []int{2, 6})
-	s.must(s.cordon(s.node(2), false), s.wait(5*time.Minute), s.idle())
-	s.says(names.ConditionStopped, "noout stays set while Ceph has osd.")
-	s.expect("OSDs in, max_mds and the last mon", []int{s.osdsIn(), s.maxMDS(), s.inv.maxID}, []int{8, 1, 2})
+	s.setStop("")
+	s.expectMessage(names.ConditionStopped, "the start waits up to 5m0s for osd.")
+	s.must(s.drain(s.node(2)), s.wait(time.Minute))
+	s.expect("mons that run during a drain", len(s.ceph.RunningMons()), 2)
+	s.expect("OSDs that run during a drain", len(s.ceph.RunningOSDs()), 6)
+
+	s.must(s.uncordon(s.node(2)), s.wait(5*time.Minute), s.idle())
+	s.expectMessage(names.ConditionStopped, "noout stays set while Ceph has osd.")
+	s.expect("OSDs that are in", s.osdsIn(), 8)
+	s.expect("max_mds", s.maxMDS(), 1)
+	s.expect("the highest mon ID, without a failover", s.inv.maxMonID, 2)
+
 	s.must(s.wait(time.Hour))
-	s.expect("noout and OSDs in", []any{s.noOut(s.ctx), s.osdsIn()}, "[[] 6]")
+	s.expect("noout an hour later", s.noOut(s.ctx), "[]")
+	s.expect("OSDs that are in an hour later", s.osdsIn(), 6)
 }
 
+// Without a quorum, the status suggests --force, and after a wait the stop goes ahead anyway.
 func TestStopWithoutQuorum(t *testing.T) {
-	s := newStory(t)
+	s := newStopStory(t)
 	s.fault("two mons fail")
 	s.sim.Break("mon.a", true)
 	s.sim.Break("mon.b", true)
 	s.must(s.idle())
-	s.ask(downtime.Stop)
-	s.says(names.ConditionStopped, "cluster stop --force")
+	s.setStop(downtime.Stop)
+	s.expectMessage(names.ConditionStopped, "cluster stop --force")
 	s.must(s.wait(11*time.Minute), s.idle(), s.isStopped(s.ctx))
 }
 
+// A forced stop does not take the filesystem down, which would close the sessions of its clients.
 func TestForcedStopKeepsTheSessions(t *testing.T) {
-	s := newStory(t)
+	s := newStopStory(t)
 	from := len(s.operator.Effects())
-	s.ask(downtime.Force)
+	s.setStop(downtime.Force)
 	s.must(s.isStopped(s.ctx))
-	s.expect("the stop", s.steps(from), "[setting noout mds osd mgr mon]")
+	s.expect("the stop", s.shutdownSteps(from), "[setting noout mds osd mgr mon]")
 }
 
+// An OSD does not come back from a broken edit. The stop waits three minutes for it, and then goes ahead.
 func TestStopWaitsForARestart(t *testing.T) {
-	s := newStory(t)
+	s := newStopStory(t)
 	s.must(s.happen("break", 0), s.idle())
-	s.ask(downtime.Stop)
-	s.says(names.ConditionStopped, "the stop waits up to 3m0s for the rollout (osd.")
+	s.setStop(downtime.Stop)
+	s.expectMessage(names.ConditionStopped, "the stop waits up to 3m0s for the rollout (osd.")
 	s.must(s.wait(4*time.Minute), s.idle(), s.isStopped(s.ctx), s.converge())
 }
 
+// A volume is attached while the stop waits for a broken rollout. The stop goes ahead, but must not take the filesystem down.
 func TestStopKeepsTheSessionsOfALateVolume(t *testing.T) {
-	s := newStory(t)
+	s := newStopStory(t)
 	s.must(s.happen("break", 0), s.idle())
 	from := len(s.operator.Effects())
-	s.ask(downtime.Stop)
-	s.must(s.c.Create(s.ctx, s.attachment()), s.wait(4*time.Minute), s.idle(), s.isStopped(s.ctx))
-	s.expect("a filesystem was taken down", strings.Contains(fmt.Sprint(s.steps(from)), "down of"), false)
+	s.setStop(downtime.Stop)
+	s.must(s.client.Create(s.ctx, s.attachment()), s.wait(4*time.Minute), s.idle(), s.isStopped(s.ctx))
+	s.expect("a filesystem was taken down", strings.Contains(fmt.Sprint(s.shutdownSteps(from)), "down of"), false)
 }
 
+// A volume is attached while a start waits for a dead node. A second stop must wait for that volume.
 func TestStopDuringAStartWaitsForVolumes(t *testing.T) {
-	s := newStory(t)
-	s.power(s.node(1), false)
-	s.ask(downtime.Stop)
+	s := newStopStory(t)
+	s.powerOff(s.node(1))
+	s.setStop(downtime.Stop)
 	s.must(s.wait(2*time.Minute), s.wait(2*time.Minute), s.wait(2*time.Minute))
-	s.ask("")
-	s.says(names.ConditionStopped, "the start waits")
-	s.must(s.c.Create(s.ctx, s.attachment()))
-	s.ask(downtime.Stop)
+	s.setStop("")
+	s.expectMessage(names.ConditionStopped, "the start waits")
+	s.must(s.client.Create(s.ctx, s.attachment()))
+	s.setStop(downtime.Stop)
 	s.must(s.wait(6*time.Minute), s.idle())
-	s.says(names.ConditionStopped, " on worker")
+	s.expectMessage(names.ConditionStopped, " on worker")
 }
 
+// A second CephCluster in the namespace has no stop annotation, but must not start the daemons of the first.
 func TestSecondCephClusterStartsNothing(t *testing.T) {
-	s := newStory(t)
-	s.ask(downtime.Stop)
+	s := newStopStory(t)
+	s.setStop(downtime.Stop)
 	second := s.cluster(3)
 	second.Name = "second"
 	from := len(s.operator.Effects())
-	s.must(s.c.Create(s.ctx, second), s.wait(time.Minute), s.isStopped(s.ctx))
-	s.expect("steps", s.steps(from), "[]")
+	s.must(s.client.Create(s.ctx, second), s.wait(time.Minute), s.isStopped(s.ctx))
+	s.expect("steps", s.shutdownSteps(from), "[]")
 }
 
-// A manifest that replaces the CephCluster removes both annotations.
+// A manifest that replaces the CephCluster removes both the stop annotation and the operator's record of the stop.
+// The cluster must still start.
 func TestStartWithoutTheState(t *testing.T) {
-	s := newStory(t)
-	s.ask(downtime.Stop)
-	s.must(s.edit(s.ctx, func(cl *cephv1.CephCluster) { cl.Annotations = nil }), s.wait(2*time.Minute), s.idle(), s.healthy())
+	s := newStopStory(t)
+	s.setStop(downtime.Stop)
+	s.must(s.editCluster(s.ctx, func(cl *cephv1.CephCluster) { cl.Annotations = nil }), s.wait(2*time.Minute), s.idle(), s.healthy())
 }
 
+// During a node's maintenance, its OSDs stay in and its mon is not replaced. A noout that the user has set outlasts the maintenance.
 func TestNodeMaintenance(t *testing.T) {
-	s := newStory(t)
+	s := newStopStory(t)
 	node, err := monNode(s.ctx, s.fixture, "a")
 	own := slices.DeleteFunc(s.osds(), func(o osd) bool { return o.Spec.Template.Spec.NodeSelector[corev1.LabelHostname] != node })
-	theirs, ours := ceph.OSDName(own[0].id), ceph.OSDName(own[1].id)
-	s.must(err, cephosd.SetGroup("noout", theirs).Do(s.ctx, s.ceph), s.annotate(s.ctx, names.NodeMaintenanceAnnotation, node), s.idle())
-	s.must(s.cordon(node, true), s.wait(100*time.Minute))
-	s.says(names.ConditionNodeMaintenance, ours)
-	s.says(names.ComponentMon, "not replaced during the node maintenance")
-	s.expect("OSDs that run and are in, and the last mon", []int{len(s.ceph.RunningOSDs()), s.osdsIn(), s.inv.maxID}, []int{6, 8, 2})
+	flaggedByUser, flaggedByOperator := ceph.OSDName(own[0].id), ceph.OSDName(own[1].id)
+	s.must(err, cephosd.SetGroup("noout", flaggedByUser).Do(s.ctx, s.ceph), s.annotate(s.ctx, names.NodeMaintenanceAnnotation, node), s.idle())
+	s.must(s.drain(node), s.wait(100*time.Minute))
+	s.expectMessage(names.ConditionNodeMaintenance, flaggedByOperator)
+	s.expectMessage(names.ComponentMon, "not replaced during the node maintenance")
+	s.expect("running OSDs", len(s.ceph.RunningOSDs()), 6)
+	s.expect("OSDs that are in", s.osdsIn(), 8)
+	s.expect("the highest mon ID, without a failover", s.inv.maxMonID, 2)
 
 	// The timeouts begin now.
 	s.must(s.annotate(s.ctx, names.NodeMaintenanceAnnotation, ""), s.wait(10*time.Minute))
-	s.expect("OSDs in and the last mon", []int{s.osdsIn(), s.inv.maxID}, []int{8, 2})
+	s.expect("OSDs that are in ten minutes later", s.osdsIn(), 8)
+	s.expect("the highest mon ID ten minutes later", s.inv.maxMonID, 2)
+
 	s.must(s.wait(time.Hour))
-	s.expect("noout, OSDs in and the last mon", []any{s.noOut(s.ctx), s.osdsIn(), s.inv.maxID}, []any{[]string{theirs}, 7, 3})
+	s.expect("noout an hour later", s.noOut(s.ctx), []string{flaggedByUser})
+	s.expect("OSDs that are in an hour later", s.osdsIn(), 7)
+	s.expect("the highest mon ID after the failover", s.inv.maxMonID, 3)
 }
 
+// An OSD with a dead disk is not removed automatically while its node is in maintenance.
 func TestNodeMaintenanceSuspendsTheRemoval(t *testing.T) {
-	s := newStory(t)
+	s := newStopStory(t)
 	s.must(s.happen("remove failed OSDs", 0), s.happen("dead disk", 0), s.wait(20*time.Minute))
 	s.must(s.annotate(s.ctx, names.NodeMaintenanceAnnotation, s.osds()[0].Spec.Template.Spec.NodeSelector[corev1.LabelHostname]), s.wait(3*time.Hour))
-	s.expect("OSDs in, and all", []int{s.osdsIn(), len(s.osds())}, []int{7, 8})
+	s.expect("OSDs that are in", s.osdsIn(), 7)
+	s.expect("OSDs during the maintenance", len(s.osds()), 8)
+
 	s.must(s.annotate(s.ctx, names.NodeMaintenanceAnnotation, ""), s.wait(3*time.Hour))
 	s.expect("OSDs", len(s.osds()), 7)
 }
 
+// The time for which the cluster was stopped does not count towards the automatic removal of a failed OSD.
 func TestStopResetsTheRemovalTimer(t *testing.T) {
-	s := newStory(t)
+	s := newStopStory(t)
 	s.must(s.happen("remove failed OSDs", 0), s.happen("dead disk", 0), s.wait(20*time.Minute))
-	s.expect("the timer runs", s.deployment("osd-0", nil).Annotations[names.OSDOutSinceAnnotation] != "", true)
-	s.ask(downtime.Stop)
+	s.expect("the timer runs", s.deployment("osd-0").Annotations[names.OSDOutSinceAnnotation] != "", true)
+	s.setStop(downtime.Stop)
 	s.must(s.wait(3 * time.Hour))
-	s.ask("")
+	s.setStop("")
 	s.must(s.wait(20 * time.Minute))
 	s.expect("OSDs", len(s.osds()), 8)
 }
