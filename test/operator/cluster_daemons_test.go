@@ -27,8 +27,9 @@ import (
 	nodediscover "github.com/castellan-storage/castellan/internal/node/pod/discover"
 )
 
-// names lists the objects of a kind with the given app label.
-func (r *clusterRig) names(list client.ObjectList, app string) ([]string, error) {
+// objectNames returns the sorted names of the objects of a kind with the given app label. Node names in them are shortened to n1, n2
+// and so on.
+func (r *clusterRig) objectNames(list client.ObjectList, app string) ([]string, error) {
 	if err := r.Client.List(r.T.Context(), list, client.InNamespace(r.Namespace), client.MatchingLabels{"app": app}); err != nil {
 		return nil, err
 	}
@@ -48,11 +49,11 @@ func (r *clusterRig) names(list client.ObjectList, app string) ([]string, error)
 	return out, nil
 }
 
-// has waits until exactly the wanted objects exist.
-func (r *clusterRig) has(list client.ObjectList, app string, want ...string) {
+// awaitObjects waits until the objects of a kind with the given app label are exactly the wanted ones.
+func (r *clusterRig) awaitObjects(list client.ObjectList, app string, want ...string) {
 	r.T.Helper()
 	r.Eventually(30*time.Second, app, func() error {
-		got, err := r.names(list, app)
+		got, err := r.objectNames(list, app)
 		if err != nil {
 			return err
 		}
@@ -63,8 +64,10 @@ func (r *clusterRig) has(list client.ObjectList, app string, want ...string) {
 	})
 }
 
+// A cluster with two OSDs on each node gets crash collectors, exporters, discovery and a disruption budget. Then a disk is added,
+// and a node is drained.
 func TestDaemonsOfNodes(t *testing.T) {
-	r := newRig(t, 3, 2)
+	r := newRig(t, rigSize{nodes: 3, disksPerNode: 2})
 	r.Settings.EnableDiscovery = true
 	r.Create(func(cl *cephv1.CephCluster) {
 		cl.Spec.CrashCollector = cephv1.CrashCollectorSpec{DaysToRetain: 30}
@@ -72,51 +75,60 @@ func TestDaemonsOfNodes(t *testing.T) {
 		cl.Spec.Storage.Config = map[string]string{"primaryAffinity": "0.5"}
 	})
 	r.Ready(6)
-	r.has(&appsv1.DeploymentList{}, spec.CrashApp, "rook-ceph-crashcollector-n1", "rook-ceph-crashcollector-n2", "rook-ceph-crashcollector-n3")
-	r.has(&appsv1.DeploymentList{}, spec.ExporterApp, "rook-ceph-exporter-n1", "rook-ceph-exporter-n2", "rook-ceph-exporter-n3")
-	r.has(&corev1.ServiceList{}, spec.ExporterApp, "rook-ceph-exporter")
-	r.has(&batchv1.CronJobList{}, spec.CrashApp, spec.Pruner)
-	r.has(&appsv1.DaemonSetList{}, nodediscover.App, "rook-discover")
-	r.has(&policyv1.PodDisruptionBudgetList{}, disruption.App, "rook-ceph-osd")
-	r.affinity(6)
+
+	r.awaitObjects(&appsv1.DeploymentList{}, spec.CrashApp, "rook-ceph-crashcollector-n1", "rook-ceph-crashcollector-n2", "rook-ceph-crashcollector-n3")
+	r.awaitObjects(&appsv1.DeploymentList{}, spec.ExporterApp, "rook-ceph-exporter-n1", "rook-ceph-exporter-n2", "rook-ceph-exporter-n3")
+	r.awaitObjects(&corev1.ServiceList{}, spec.ExporterApp, "rook-ceph-exporter")
+	r.awaitObjects(&batchv1.CronJobList{}, spec.CrashApp, spec.Pruner)
+	r.awaitObjects(&appsv1.DaemonSetList{}, nodediscover.App, "rook-discover")
+	r.awaitObjects(&policyv1.PodDisruptionBudgetList{}, disruption.App, "rook-ceph-osd")
+	r.awaitPrimaryAffinity(6)
 	r.Settle()
 
 	// Discovery reports a new disk without a manual rescan.
 	r.Sim.AddDisk(r.Node(1), "sdd")
-	m := nodediscover.Map(r.Namespace, r.Node(1), []byte(`[{"name":"sdd"}]`))
-	if err := r.Client.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(withLabels(m)), client.FieldOwner(statusmap.FieldManager), client.ForceOwnership); err != nil {
+	discovered := nodediscover.Map(r.Namespace, r.Node(1), []byte(`[{"name":"sdd"}]`))
+	if err := r.Client.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(withLabels(discovered)), client.FieldOwner(statusmap.FieldManager), client.ForceOwnership); err != nil {
 		t.Fatal(err)
 	}
 	r.Ready(7)
-	r.affinity(7)
+	r.awaitPrimaryAffinity(7)
 
 	// Draining one node blocks draining the others.
-	r.cordon(r.Node(2), true)
-	r.drain(r.Node(2), true)
-	r.protects(0, 1, 3)
-	r.cordon(r.Node(2), false)
-	r.drain(r.Node(2), false)
+	r.drain(r.Node(2))
+	r.awaitOSDBudget(osdBudget{maxUnavailable: 0, nodes: []int{1, 3}})
+
+	r.undoDrain(r.Node(2))
 	r.Ready(7)
-	r.has(&policyv1.PodDisruptionBudgetList{}, disruption.App, "rook-ceph-osd")
-	r.protects(1, 1, 2, 3)
+	r.awaitObjects(&policyv1.PodDisruptionBudgetList{}, disruption.App, "rook-ceph-osd")
+	r.awaitOSDBudget(osdBudget{maxUnavailable: 1, nodes: []int{1, 2, 3}})
 	r.Settle()
 }
 
-// protects waits until the OSD budget has this maxUnavailable and covers exactly the OSDs of nodes.
-func (r *clusterRig) protects(maxUnavailable int, nodes ...int) {
+// osdBudget describes the OSDs' PodDisruptionBudget.
+type osdBudget struct {
+	maxUnavailable int
+	// nodes are the numbers of the nodes whose OSDs it covers. It covers no others.
+	nodes []int
+}
+
+// awaitOSDBudget waits until the OSDs' PodDisruptionBudget is as described.
+func (r *clusterRig) awaitOSDBudget(want osdBudget) {
 	r.T.Helper()
-	want := map[string]bool{}
-	for _, n := range nodes {
-		want[r.Node(n)] = true
+	covered := map[string]bool{}
+	for _, n := range want.nodes {
+		covered[r.Node(n)] = true
 	}
+
 	r.Eventually(90*time.Second, "OSD budget", func() error {
 		var pdb policyv1.PodDisruptionBudget
 		if err := r.Client.Get(r.T.Context(), client.ObjectKey{Namespace: r.Namespace, Name: disruption.App}, &pdb); err != nil {
 			return err
 		}
-		if got := pdb.Spec.MaxUnavailable.IntValue(); got != maxUnavailable {
-			return fmt.Errorf("maxUnavailable is %d", got)
+		if got := pdb.Spec.MaxUnavailable.IntValue(); got != want.maxUnavailable {
+			return fmt.Errorf("maxUnavailable is %d, want %d", got, want.maxUnavailable)
 		}
+
 		selector, err := metav1.LabelSelectorAsSelector(pdb.Spec.Selector)
 		if err != nil {
 			return err
@@ -127,8 +139,8 @@ func (r *clusterRig) protects(maxUnavailable int, nodes ...int) {
 		}
 		for _, d := range deps.Items {
 			pod := d.Spec.Template
-			if got := selector.Matches(labels.Set(pod.Labels)); got != want[pod.Spec.NodeSelector[corev1.LabelHostname]] {
-				return fmt.Errorf("%s covered: %t", d.Name, got)
+			if got := selector.Matches(labels.Set(pod.Labels)); got != covered[pod.Spec.NodeSelector[corev1.LabelHostname]] {
+				return fmt.Errorf("the budget covers %s: %t, want %t", d.Name, got, !got)
 			}
 		}
 		return nil
@@ -150,8 +162,8 @@ func withLabels(m map[string]any) *unstructured.Unstructured {
 	return u
 }
 
-// affinity waits until all OSDs have the affinity of the spec.
-func (r *clusterRig) affinity(osds int) {
+// awaitPrimaryAffinity waits until this many OSDs have the primary affinity 0.5, which TestDaemonsOfNodes puts in the spec.
+func (r *clusterRig) awaitPrimaryAffinity(osds int) {
 	r.T.Helper()
 	r.Eventually(30*time.Second, "primary affinity", func() error {
 		m, err := cephosd.New(r.Ceph).Dump(r.T.Context())
@@ -165,13 +177,26 @@ func (r *clusterRig) affinity(osds int) {
 			}
 		}
 		if n != osds {
-			return fmt.Errorf("%d OSDs have it", n)
+			return fmt.Errorf("%d OSDs have the primary affinity 0.5, want %d", n, osds)
 		}
 		return nil
 	})
 }
 
-func (r *clusterRig) cordon(node string, on bool) {
+// drain cordons a node, and takes its OSDs down.
+func (r *clusterRig) drain(node string) {
+	r.T.Helper()
+	r.setUnschedulable(node, true)
+	r.setOSDsDown(node, true)
+}
+
+func (r *clusterRig) undoDrain(node string) {
+	r.T.Helper()
+	r.setUnschedulable(node, false)
+	r.setOSDsDown(node, false)
+}
+
+func (r *clusterRig) setUnschedulable(node string, on bool) {
 	r.T.Helper()
 	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}
 	patch := client.RawPatch("application/merge-patch+json", []byte(`{"spec":{"unschedulable":`+strconv.FormatBool(on)+`}}`))
@@ -180,8 +205,8 @@ func (r *clusterRig) cordon(node string, on bool) {
 	}
 }
 
-// drain lets the OSDs of a node go down, or come back.
-func (r *clusterRig) drain(node string, gone bool) {
+// setOSDsDown lets the OSDs of a node go down, or come back.
+func (r *clusterRig) setOSDsDown(node string, down bool) {
 	r.T.Helper()
 	var deps appsv1.DeploymentList
 	if err := r.Client.List(r.T.Context(), &deps, client.InNamespace(r.Namespace), client.MatchingLabels{"app": disruption.App}); err != nil {
@@ -189,7 +214,7 @@ func (r *clusterRig) drain(node string, gone bool) {
 	}
 	for _, d := range deps.Items {
 		if d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname] == node {
-			r.Sim.Break("osd."+d.Labels["ceph-osd-id"], gone)
+			r.Sim.Break("osd."+d.Labels["ceph-osd-id"], down)
 		}
 	}
 }

@@ -21,19 +21,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
-func small(cl *cephv1.CephCluster) { cl.Spec.Mon.Count, cl.Spec.Mgr.Count = 1, 1 }
+func oneMonAndMgr(cl *cephv1.CephCluster) { cl.Spec.Mon.Count, cl.Spec.Mgr.Count = 1, 1 }
 
-func confirm(cl *cephv1.CephCluster) {
+func confirmCleanup(cl *cephv1.CephCluster) {
 	cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
 }
 
-// blockedBy waits until deletion is blocked with a message that contains all of words.
-func (r *clusterRig) blockedBy(reason string, words ...string) {
+// awaitDeletionBlocked waits until DeletionIsBlocked is true, with this reason and a message that contains all of words.
+func (r *clusterRig) awaitDeletionBlocked(reason string, words ...string) {
 	r.T.Helper()
 	r.Eventually(40*time.Second, reason, func() error {
 		c := cephv1.FindCondition(r.Get().Status.Conditions, "DeletionIsBlocked")
 		if c == nil || c.Status != "True" || string(c.Reason) != reason {
-			return fmt.Errorf("%+v", c)
+			return fmt.Errorf("DeletionIsBlocked = %+v, want it to be True with the reason %s", c, reason)
 		}
 		for _, w := range words {
 			if !strings.Contains(c.Message, w) {
@@ -44,18 +44,18 @@ func (r *clusterRig) blockedBy(reason string, words ...string) {
 	})
 }
 
-// kept returns the objects retained by an unconfirmed deletion, which are needed to reuse the
+// retainedObjects returns the objects retained by an unconfirmed deletion, which are needed to reuse the
 // disks and mon stores.
-func (r *clusterRig) kept() []string {
+func (r *clusterRig) retainedObjects() []string {
 	return []string{"rook-ceph-mon", "rook-ceph-mon-endpoints", "rook-ceph-mon-a", "rook-ceph-osd-" + r.Node(1) + "-status"}
 }
 
-// nothingLeft checks that only the named objects survive garbage collection, and that no finalizer holds them.
-func (r *clusterRig) nothingLeft(kept ...string) {
+// expectNothingLeft checks that only the objects named in except survive garbage collection, and that no finalizer holds them.
+func (r *clusterRig) expectNothingLeft(except ...string) {
 	r.T.Helper()
 	r.Eventually(10*time.Second, "garbage collection", func() (err error) {
 		for _, o := range r.Store.All() {
-			allowed := slices.Contains(kept, o.GetName()) && len(o.GetFinalizers()) == 0
+			allowed := slices.Contains(except, o.GetName()) && len(o.GetFinalizers()) == 0
 			if o.GetNamespace() == r.Namespace && !allowed {
 				err = errors.Join(err, fmt.Errorf("%s %s is left, with finalizers %v", o.GetKind(), o.GetName(), o.GetFinalizers()))
 			}
@@ -80,48 +80,56 @@ func volume(name, driver, clusterID string) *corev1.PersistentVolume {
 // Every dependent kind and volume blocks deletion and is named. A failed list is not treated as
 // empty.
 func TestDependentsBlockDeletion(t *testing.T) {
-	r := newRig(t, 1, 1)
-	r.Create(small)
+	r := newRig(t, rigSize{nodes: 1, disksPerNode: 1})
+	r.Create(oneMonAndMgr)
 	r.Ready(1)
 	ctx := t.Context()
-	in := metav1.ObjectMeta{Namespace: r.Namespace, Name: "x"}
+
+	// Create one resource of every dependent kind, each named x.
+	named := metav1.ObjectMeta{Namespace: r.Namespace, Name: "x"}
 	replicated := cephv1.PoolSpec{FailureDomain: "host", Replicated: cephv1.ReplicatedSpec{Size: 3}}
-	const away = "away"
 	children := map[string]client.Object{
-		"CephBlockPool":                &cephv1.CephBlockPool{ObjectMeta: in, Spec: cephv1.NamedBlockPoolSpec{PoolSpec: replicated}},
-		"CephBlockPoolRadosNamespace":  &cephv1.CephBlockPoolRadosNamespace{ObjectMeta: in, Spec: cephv1.CephBlockPoolRadosNamespaceSpec{BlockPoolName: "x"}},
-		"CephRBDMirror":                &cephv1.CephRBDMirror{ObjectMeta: in, Spec: cephv1.RBDMirroringSpec{Count: 1}},
-		"CephFilesystem":               &cephv1.CephFilesystem{ObjectMeta: in, Spec: cephv1.FilesystemSpec{MetadataServer: cephv1.MetadataServerSpec{ActiveCount: 1}}},
-		"CephFilesystemSubVolumeGroup": &cephv1.CephFilesystemSubVolumeGroup{ObjectMeta: in, Spec: cephv1.CephFilesystemSubVolumeGroupSpec{FilesystemName: "x"}},
-		"CephFilesystemMirror":         &cephv1.CephFilesystemMirror{ObjectMeta: in},
-		"CephObjectStore":              &cephv1.CephObjectStore{ObjectMeta: in},
-		"CephObjectRealm":              &cephv1.CephObjectRealm{ObjectMeta: in},
-		"CephObjectZoneGroup":          &cephv1.CephObjectZoneGroup{ObjectMeta: in, Spec: cephv1.ObjectZoneGroupSpec{Realm: "x"}},
-		"CephObjectZone":               &cephv1.CephObjectZone{ObjectMeta: in, Spec: cephv1.ObjectZoneSpec{ZoneGroup: "x", MetadataPool: replicated, DataPool: replicated}},
-		"CephObjectStoreAccount":       &cephv1.CephObjectStoreAccount{ObjectMeta: in, Spec: cephv1.ObjectStoreAccountSpec{Store: "x"}},
-		"CephObjectStoreUser":          &cephv1.CephObjectStoreUser{ObjectMeta: in, Spec: cephv1.ObjectStoreUserSpec{Store: "x"}},
-		"CephBucketTopic": &cephv1.CephBucketTopic{ObjectMeta: in, Spec: cephv1.BucketTopicSpec{ObjectStoreName: "x", ObjectStoreNamespace: r.Namespace,
+		"CephBlockPool":                &cephv1.CephBlockPool{ObjectMeta: named, Spec: cephv1.NamedBlockPoolSpec{PoolSpec: replicated}},
+		"CephBlockPoolRadosNamespace":  &cephv1.CephBlockPoolRadosNamespace{ObjectMeta: named, Spec: cephv1.CephBlockPoolRadosNamespaceSpec{BlockPoolName: "x"}},
+		"CephRBDMirror":                &cephv1.CephRBDMirror{ObjectMeta: named, Spec: cephv1.RBDMirroringSpec{Count: 1}},
+		"CephFilesystem":               &cephv1.CephFilesystem{ObjectMeta: named, Spec: cephv1.FilesystemSpec{MetadataServer: cephv1.MetadataServerSpec{ActiveCount: 1}}},
+		"CephFilesystemSubVolumeGroup": &cephv1.CephFilesystemSubVolumeGroup{ObjectMeta: named, Spec: cephv1.CephFilesystemSubVolumeGroupSpec{FilesystemName: "x"}},
+		"CephFilesystemMirror":         &cephv1.CephFilesystemMirror{ObjectMeta: named},
+		"CephObjectStore":              &cephv1.CephObjectStore{ObjectMeta: named},
+		"CephObjectRealm":              &cephv1.CephObjectRealm{ObjectMeta: named},
+		"CephObjectZoneGroup":          &cephv1.CephObjectZoneGroup{ObjectMeta: named, Spec: cephv1.ObjectZoneGroupSpec{Realm: "x"}},
+		"CephObjectZone":               &cephv1.CephObjectZone{ObjectMeta: named, Spec: cephv1.ObjectZoneSpec{ZoneGroup: "x", MetadataPool: replicated, DataPool: replicated}},
+		"CephObjectStoreAccount":       &cephv1.CephObjectStoreAccount{ObjectMeta: named, Spec: cephv1.ObjectStoreAccountSpec{Store: "x"}},
+		"CephObjectStoreUser":          &cephv1.CephObjectStoreUser{ObjectMeta: named, Spec: cephv1.ObjectStoreUserSpec{Store: "x"}},
+		"CephBucketTopic": &cephv1.CephBucketTopic{ObjectMeta: named, Spec: cephv1.BucketTopicSpec{ObjectStoreName: "x", ObjectStoreNamespace: r.Namespace,
 			Endpoint: cephv1.TopicEndpointSpec{HTTP: &cephv1.HTTPEndpointSpec{URI: "http://example.com"}}}},
-		"CephBucketNotification": &cephv1.CephBucketNotification{ObjectMeta: in, Spec: cephv1.BucketNotificationSpec{Topic: "x"}},
-		"CephNFS":                &cephv1.CephNFS{ObjectMeta: in, Spec: cephv1.NFSGaneshaSpec{Server: cephv1.GaneshaServerSpec{Active: 1}}},
-		"CephNVMeOFGateway":      &cephv1.CephNVMeOFGateway{ObjectMeta: in, Spec: cephv1.NVMeOFGatewaySpec{Group: "x", Instances: 1, Image: "x"}},
-		"CephClient":             &cephv1.CephClient{ObjectMeta: in, Spec: cephv1.ClientSpec{Caps: map[string]string{"mon": "allow r"}}},
+		"CephBucketNotification": &cephv1.CephBucketNotification{ObjectMeta: named, Spec: cephv1.BucketNotificationSpec{Topic: "x"}},
+		"CephNFS":                &cephv1.CephNFS{ObjectMeta: named, Spec: cephv1.NFSGaneshaSpec{Server: cephv1.GaneshaServerSpec{Active: 1}}},
+		"CephNVMeOFGateway":      &cephv1.CephNVMeOFGateway{ObjectMeta: named, Spec: cephv1.NVMeOFGatewaySpec{Group: "x", Instances: 1, Image: "x"}},
+		"CephClient":             &cephv1.CephClient{ObjectMeta: named, Spec: cephv1.ClientSpec{Caps: map[string]string{"mon": "allow r"}}},
 	}
 	for kind, o := range children {
 		if err := r.Client.Create(ctx, o); err != nil {
 			t.Errorf("%s: %v", kind, err)
 		}
 	}
-	// Two users in another namespace that have nothing in this cluster, and four volumes, two of them in this cluster.
-	elsewhere := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: away, Name: "guest"}, Spec: cephv1.ObjectStoreUserSpec{Store: "x", ClusterNamespace: "another"}}
+
+	// Neither of these users blocks the deletion. One names another cluster, and the other names this one from a namespace that is
+	// not allowed.
+	elsewhere := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: "away", Name: "guest"}, Spec: cephv1.ObjectStoreUserSpec{Store: "x", ClusterNamespace: "another"}}
 	refused := elsewhere.DeepCopy()
-	refused.Name, refused.Spec.ClusterNamespace = "refused-guest", r.Namespace
+	refused.Name = "refused-guest"
+	refused.Spec.ClusterNamespace = r.Namespace
 	if err := errors.Join(r.Client.Create(ctx, elsewhere), r.Client.Create(ctx, refused)); err != nil {
 		t.Error(err)
 	}
+
+	// Only the first two volumes are in this cluster.
 	pvs := []*corev1.PersistentVolume{
-		volume(r.Namespace+"-rbd", r.Namespace+".rbd.csi.ceph.com", r.Namespace), volume(r.Namespace+"-nfs", "nfs.csi.ceph.com", r.Namespace),
-		volume(r.Namespace+"-other-cluster", "x.cephfs.csi.ceph.com", "another"), volume(r.Namespace+"-other-driver", "ebs.csi.aws.com", r.Namespace),
+		volume(r.Namespace+"-rbd", r.Namespace+".rbd.csi.ceph.com", r.Namespace),
+		volume(r.Namespace+"-nfs", "nfs.csi.ceph.com", r.Namespace),
+		volume(r.Namespace+"-other-cluster", "x.cephfs.csi.ceph.com", "another"),
+		volume(r.Namespace+"-other-driver", "ebs.csi.aws.com", r.Namespace),
 	}
 	for _, pv := range pvs {
 		if err := r.Client.Create(ctx, pv); err != nil {
@@ -135,32 +143,37 @@ func TestDependentsBlockDeletion(t *testing.T) {
 		}
 		return nil
 	})
-	r.Edit(confirm)
+	r.Edit(confirmCleanup)
 	r.Delete()
 	r.Condition("lifecycle", "False", "listing PersistentVolumes")
+
+	// Once the volumes can be listed, the message names every dependent, and nothing else.
 	r.Store.Fail(nil)
 	words := []string{"PersistentVolume " + r.Namespace + "-rbd", "PersistentVolume " + r.Namespace + "-nfs"}
 	for kind := range children {
 		words = append(words, kind+" "+r.Namespace+"/x")
 	}
-	r.blockedBy("ObjectHasDependents", words...)
-	for _, no := range []string{"other-cluster", "other-driver", "guest"} {
-		if c := cephv1.FindCondition(r.Get().Status.Conditions, "DeletionIsBlocked"); strings.Contains(c.Message, no) {
-			t.Errorf("%s blocks: %s", no, c.Message)
+	r.awaitDeletionBlocked("ObjectHasDependents", words...)
+	for _, unrelated := range []string{"other-cluster", "other-driver", "guest"} {
+		if c := cephv1.FindCondition(r.Get().Status.Conditions, "DeletionIsBlocked"); strings.Contains(c.Message, unrelated) {
+			t.Errorf("the message names %s, want only this cluster's dependents: %s", unrelated, c.Message)
 		}
 	}
+
+	// Without the resources, the volumes still block.
 	for kind, o := range children {
 		if err := r.Client.Delete(ctx, o); err != nil {
 			t.Errorf("%s: %v", kind, err)
 		}
 	}
-	r.blockedBy("ObjectHasDependents", "PersistentVolume "+r.Namespace+"-rbd")
+	r.awaitDeletionBlocked("ObjectHasDependents", "PersistentVolume "+r.Namespace+"-rbd")
 	if r.OSDDisks() != 1 || len(r.Ceph.RunningOSDs()) != 1 {
 		t.Fatal("something was destroyed or stopped while the deletion was blocked")
 	}
+
 	r.Edit(func(cl *cephv1.CephCluster) { cl.Spec.CleanupPolicy.AllowUninstallWithVolumes = true })
 	r.Gone(40 * time.Second)
-	r.nothingLeft()
+	r.expectNothingLeft()
 	if r.OSDDisks() != 0 {
 		t.Error("disks are not cleaned")
 	}
@@ -169,20 +182,22 @@ func TestDependentsBlockDeletion(t *testing.T) {
 // Data is destroyed only with the exact confirmation string, even if the API server has let another through.
 func TestCleanupRequiresConfirmation(t *testing.T) {
 	for _, c := range []struct {
-		name, word string
-		destroy    bool
+		name, confirmation string
+		destroy            bool
 	}{
 		{name: "none"},
-		{name: "wrong", word: "yes-please"},
-		{name: "almost", word: "yes-really-destroy-data "},
-		{name: "right", word: "yes-really-destroy-data", destroy: true},
+		{name: "wrong", confirmation: "yes-please"},
+		{name: "almost", confirmation: "yes-really-destroy-data "},
+		{name: "right", confirmation: "yes-really-destroy-data", destroy: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newRig(t, 1, 1)
-			r.Create(small)
+			r := newRig(t, rigSize{nodes: 1, disksPerNode: 1})
+			r.Create(oneMonAndMgr)
 			r.Ready(1)
+
+			// The user's ConfigMap must survive. The budget, which a former operator has left, must not.
 			user := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: r.Namespace, Name: "users"}}
-			budget := &policyv1.PodDisruptionBudget{ // of an operator that was here before
+			budget := &policyv1.PodDisruptionBudget{
 				ObjectMeta: metav1.ObjectMeta{Namespace: r.Namespace, Name: "rook-ceph-osd"},
 				Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "rook-ceph-osd"}}},
 			}
@@ -192,20 +207,21 @@ func TestCleanupRequiresConfirmation(t *testing.T) {
 				}
 			}
 			r.Edit(func(cl *cephv1.CephCluster) {
-				cl.Spec.CleanupPolicy.Confirmation = cephv1.CleanupConfirmationProperty(c.word)
+				cl.Spec.CleanupPolicy.Confirmation = cephv1.CleanupConfirmationProperty(c.confirmation)
 			})
 			r.Delete()
 			r.Gone(40 * time.Second)
+
 			left := []string{"users"}
 			if !c.destroy {
-				left = append(left, r.kept()...)
+				left = append(left, r.retainedObjects()...)
 			}
-			r.nothingLeft(left...)
+			r.expectNothingLeft(left...)
 			if left := r.OSDDisks(); (left == 0) != c.destroy {
-				t.Errorf("%d disks hold an OSD", left)
+				t.Errorf("%d disks hold an OSD, want them destroyed: %t", left, c.destroy)
 			}
 			if n := len(r.Sim.Cleaned()); (n > 0) != c.destroy {
-				t.Errorf("%d hosts were cleaned", n)
+				t.Errorf("%d hosts were cleaned, want a cleanup: %t", n, c.destroy)
 			}
 		})
 	}
@@ -213,30 +229,35 @@ func TestCleanupRequiresConfirmation(t *testing.T) {
 
 // Down hosts need cleanup too. They are reported as blockers, and the user can skip them.
 func TestDeadNodeIsReportedAndCanBeSkipped(t *testing.T) {
-	r := newRig(t, 3, 1)
+	r := newRig(t, rigSize{nodes: 3, disksPerNode: 1})
 	r.Create()
 	r.Ready(3)
+
 	dead := r.Node(3)
 	r.Sim.Kill(dead)
-	r.Edit(confirm)
+	r.Edit(confirmCleanup)
 	r.Delete()
-	r.blockedBy("StoppingDaemons", "Pod rook-ceph-osd-", "(node "+dead+" is not ready)")
+	r.awaitDeletionBlocked("StoppingDaemons", "Pod rook-ceph-osd-", "(node "+dead+" is not ready)")
 	if n := len(r.Sim.Cleaned()); n != 0 {
 		t.Fatalf("%d hosts were cleaned while daemons may run", n)
 	}
+
 	r.Edit(func(cl *cephv1.CephCluster) { cl.Annotations = map[string]string{names.SkipCleanupAnnotation: dead} })
 	r.Gone(60 * time.Second)
+
+	// Nodes 1 and 2 are cleaned. The dead node 3 keeps its OSD.
 	done := r.Sim.Cleaned()
 	for i, want := range []int{0, 0, 1} {
 		n := r.Node(i + 1)
 		req, cleaned := done[n]
 		if r.Sim.OSDs(n) != want || cleaned != (want == 0) {
-			t.Errorf("%s: %d OSDs, cleaned %v", n, r.Sim.OSDs(n), cleaned)
+			t.Errorf("%s has %d OSDs and was cleaned: %t; want %d and %t", n, r.Sim.OSDs(n), cleaned, want, want == 0)
 		}
 		if cleaned && (len(req.OSDs) != 1 || len(req.Mons) != 1 || req.Method != "quick" || req.Source != "zero") {
-			t.Errorf("%s was asked for %+v", n, req)
+			t.Errorf("%s was asked for %+v, want one OSD and one mon to be wiped, with the method quick and the source zero", n, req)
 		}
 	}
+
 	// The pods of a dead node go when it comes back, or when it is deleted.
 	r.Sim.Revive(dead)
 	r.Eventually(20*time.Second, "no pods on the node that was dead", func() error {
@@ -246,56 +267,62 @@ func TestDeadNodeIsReportedAndCanBeSkipped(t *testing.T) {
 		}
 		for _, p := range list.Items {
 			if p.Spec.NodeName == dead {
-				return fmt.Errorf("%s", p.Name)
+				return fmt.Errorf("pod %s is left", p.Name)
 			}
 		}
 		return nil
 	})
-	r.nothingLeft()
+	r.expectNothingLeft()
 }
 
 // A failed host cleanup is reported with its error and blocks deletion until it succeeds. The
 // operator is first killed repeatedly.
 func TestFailedHostBlocksDeletion(t *testing.T) {
-	r := newRig(t, 2, 2)
-	r.Create(func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count, cl.Spec.Mgr.Count = 1, 1 })
+	r := newRig(t, rigSize{nodes: 2, disksPerNode: 2})
+	r.Create(oneMonAndMgr)
 	r.Ready(4)
+
 	bad := r.Node(2)
 	r.Sim.FailCleanup(bad, "osd.3 on /dev/sdc: failed, is held by somebody")
-	r.Edit(confirm)
+	r.Edit(confirmCleanup)
 	r.Delete()
 	for i := range 8 {
 		r.Operator.Crash(1+i, kittest.After)
 		r.Step()
 	}
-	r.blockedBy("HostCleanupFailed", bad+": osd.3 on /dev/sdc: failed, is held by somebody")
+
+	r.awaitDeletionBlocked("HostCleanupFailed", bad+": osd.3 on /dev/sdc: failed, is held by somebody")
 	if r.Sim.OSDs(r.Node(1)) != 0 {
-		t.Error("the other host waits for the one that fails")
+		t.Error("node 1 still has OSDs, want its cleanup not to wait for the node that fails")
 	}
 	var s corev1.Secret
 	if err := r.Client.Get(t.Context(), client.ObjectKey{Namespace: r.Namespace, Name: "rook-ceph-mon"}, &s); err != nil || len(s.Finalizers) == 0 {
 		t.Errorf("the identity is not protected any more: %v, %v", s.Finalizers, err)
 	}
+
+	// The cleanup succeeds from here on.
 	r.Sim.FailCleanup(bad, "")
 	r.Gone(40 * time.Second)
 	if r.OSDDisks() != 0 {
 		t.Error("disks are not cleaned")
 	}
-	r.nothingLeft()
+	r.expectNothingLeft()
 }
 
-// The confirmation is withdrawn before cleanup.
+// The user removes the confirmation while the node's cleanup Job is still pending. The cluster goes, and the disk keeps its data.
 func TestConfirmationCanBeWithdrawn(t *testing.T) {
-	r := newRig(t, 1, 1)
-	r.Create(small)
+	r := newRig(t, rigSize{nodes: 1, disksPerNode: 1})
+	r.Create(oneMonAndMgr)
 	r.Ready(1)
+
 	r.Sim.Hold(r.Node(1), true)
-	r.Edit(confirm)
+	r.Edit(confirmCleanup)
 	r.Delete()
-	r.blockedBy("CleaningHosts", r.Node(1))
+	r.awaitDeletionBlocked("CleaningHosts", r.Node(1))
+
 	r.Edit(func(cl *cephv1.CephCluster) { cl.Spec.CleanupPolicy.Confirmation = "" })
 	r.Gone(40 * time.Second)
-	r.nothingLeft(r.kept()...)
+	r.expectNothingLeft(r.retainedObjects()...)
 	if r.OSDDisks() != 1 {
 		t.Error("the disk was cleaned")
 	}
@@ -304,35 +331,39 @@ func TestConfirmationCanBeWithdrawn(t *testing.T) {
 // The next CephCluster adopts a cluster deleted without confirmation, with the same fsid, mon and
 // OSD.
 func TestNextCephClusterAdoptsData(t *testing.T) {
-	r := newRig(t, 1, 1)
-	r.Create(small)
+	r := newRig(t, rigSize{nodes: 1, disksPerNode: 1})
+	r.Create(oneMonAndMgr)
 	r.Ready(1)
-	fsid, mon := r.Get().Status.CephStatus.FSID, r.service("rook-ceph-mon-a").Spec.ClusterIP
+	fsid := r.Get().Status.CephStatus.FSID
+	mon := r.service("rook-ceph-mon-a").Spec.ClusterIP
+
 	r.Delete()
 	r.Gone(40 * time.Second)
-	r.nothingLeft(r.kept()...)
+	r.expectNothingLeft(r.retainedObjects()...)
 	r.Eventually(20*time.Second, "no daemon runs", func() error {
 		if n := len(r.Ceph.RunningOSDs()) + len(r.Ceph.RunningMons()); n > 0 {
-			return fmt.Errorf("%d do", n)
+			return fmt.Errorf("%d daemons run", n)
 		}
 		return nil
 	})
-	r.Create(small)
+
+	r.Create(oneMonAndMgr)
 	r.Ready(1)
 	if got := r.Get().Status.CephStatus.FSID; got != fsid {
-		t.Errorf("fsid %s, and it was %s", got, fsid)
+		t.Errorf("fsid = %s, want %s as before", got, fsid)
 	}
 	if got := r.service("rook-ceph-mon-a").Spec.ClusterIP; got != mon {
-		t.Errorf("mon a has the address %s, and it was %s", got, mon)
+		t.Errorf("mon a has the address %s, want %s as before", got, mon)
 	}
 	if r.OSDDisks() != 1 || len(r.Sim.Cleaned()) != 0 {
-		t.Error("the disk is not the one that it was")
+		t.Errorf("%d disks hold an OSD and %d hosts were cleaned, want 1 and 0", r.OSDDisks(), len(r.Sim.Cleaned()))
 	}
+
 	// The adopted cluster can still be destroyed.
-	r.Edit(confirm)
+	r.Edit(confirmCleanup)
 	r.Delete()
 	r.Gone(40 * time.Second)
-	r.nothingLeft()
+	r.expectNothingLeft()
 	if r.OSDDisks() != 0 {
 		t.Error("the disk is not cleaned")
 	}
@@ -349,11 +380,13 @@ func (r *clusterRig) service(name string) *corev1.Service {
 
 // Deleting a rejected second CephCluster deletes nothing else, even with the confirmation set.
 func TestDeletingSecondClusterKeepsFirst(t *testing.T) {
-	r := newRig(t, 1, 1)
-	r.Create(small)
+	r := newRig(t, rigSize{nodes: 1, disksPerNode: 1})
+	r.Create(oneMonAndMgr)
 	r.Ready(1)
+
 	second := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "another", Namespace: r.Namespace}, Spec: *r.Get().Spec.DeepCopy()}
-	confirm(second)
+	confirmCleanup(second)
+
 	// Creation timestamps have one-second resolution.
 	r.Operator.Advance(time.Second)
 	if err := r.Client.Create(t.Context(), second); err != nil {
@@ -361,10 +394,11 @@ func TestDeletingSecondClusterKeepsFirst(t *testing.T) {
 	}
 	r.Eventually(20*time.Second, "finalizer", func() error {
 		if err := r.Client.Get(t.Context(), client.ObjectKeyFromObject(second), second); err != nil || len(second.Finalizers) == 0 {
-			return fmt.Errorf("%v %w", second.Finalizers, err)
+			return fmt.Errorf("finalizers %v, error %w; want a finalizer", second.Finalizers, err)
 		}
 		return nil
 	})
+
 	if err := r.Client.Delete(t.Context(), second); err != nil {
 		t.Fatal(err)
 	}
@@ -374,11 +408,12 @@ func TestDeletingSecondClusterKeepsFirst(t *testing.T) {
 		}
 		return nil
 	})
+
 	var s corev1.Secret
 	if err := r.Client.Get(t.Context(), client.ObjectKey{Namespace: r.Namespace, Name: "rook-ceph-mon"}, &s); err != nil || len(s.Finalizers) == 0 {
-		t.Errorf("the first cluster's identity: %v, %v", s.Finalizers, err)
+		t.Errorf("the first cluster's Secret has the finalizers %v, error %v; want it to stay protected", s.Finalizers, err)
 	}
 	if r.OSDDisks() != 1 || len(r.Sim.Cleaned()) != 0 || len(r.Ceph.RunningOSDs()) != 1 {
-		t.Error("the first cluster was harmed")
+		t.Error("the first cluster's OSD was stopped or wiped, want it to run")
 	}
 }

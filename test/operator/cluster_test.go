@@ -22,21 +22,27 @@ import (
 // clusterRig adds the checks of these tests to the in-memory rig.
 type clusterRig struct{ *rig.Memory }
 
-func newRig(t *testing.T, nodes, disks int) *clusterRig {
-	return &clusterRig{rig.InMemory(t, nodes, disks)}
+// rigSize is the number of simulated nodes, and of blank disks on each. By default, each disk becomes one OSD.
+type rigSize struct{ nodes, disksPerNode int }
+
+// newRig returns an operator and nodes without a CephCluster. Create adds the cluster, and Ready(n) waits for n OSDs.
+func newRig(t *testing.T, size rigSize) *clusterRig {
+	return &clusterRig{rig.InMemory(t, size.nodes, size.disksPerNode)}
 }
 
 // A steady cluster costs nothing, even after a restart: no write to Kubernetes, no change to Ceph.
 func TestASteadyClusterIsLeftAlone(t *testing.T) {
-	r := newRig(t, 3, 1)
+	r := newRig(t, rigSize{nodes: 3, disksPerNode: 1})
 	r.Create()
 	r.Ready(3)
 	r.Settle()
+
 	r.Store.ResetWrites()
 	r.Ceph.Reset()
 	r.Settle()
 	r.Restart()
 	r.Settle()
+
 	if writes := r.Store.Writes(); len(writes) > 0 {
 		t.Errorf("writes to Kubernetes = %v, want none", writes)
 	}
@@ -47,61 +53,73 @@ func TestASteadyClusterIsLeftAlone(t *testing.T) {
 
 // The cluster comes up with a single identity despite repeated operator kills.
 func TestKilledRepeatedlyDuringBringUp(t *testing.T) {
-	r := newRig(t, 3, 1)
+	r := newRig(t, rigSize{nodes: 3, disksPerNode: 1})
 	r.Create()
+
+	// Each operator process is killed after a few effects, and later ones get further.
 	fsids := map[string]bool{}
 	for i := range 24 {
 		r.Operator.Crash(1+i/3, kittest.After)
 		r.Step()
-		var s corev1.Secret
-		if r.Client.Get(t.Context(), client.ObjectKey{Namespace: r.Namespace, Name: "rook-ceph-mon"}, &s) == nil {
-			fsids[string(s.Data["fsid"])] = true
+		var secret corev1.Secret
+		if r.Client.Get(t.Context(), client.ObjectKey{Namespace: r.Namespace, Name: "rook-ceph-mon"}, &secret) == nil {
+			fsids[string(secret.Data["fsid"])] = true
 		}
 	}
+
 	r.Ready(3)
 	if len(fsids) != 1 {
-		t.Errorf("the cluster was bootstrapped %d times", len(fsids))
+		t.Errorf("the cluster was bootstrapped %d times, want once", len(fsids))
 	}
 	if r.Ceph.DataLost() != nil {
 		t.Errorf("data lost: %v", r.Ceph.DataLost())
 	}
 }
 
+// The Secret rook-ceph-mon is the cluster's identity: its fsid and first keys. Once it is deleted, the operator must wait for the
+// user to restore it, and not bootstrap a new cluster.
 func TestLostIdentityIsNotRecreated(t *testing.T) {
-	r := newRig(t, 3, 1)
+	r := newRig(t, rigSize{nodes: 3, disksPerNode: 1})
 	r.Create()
 	r.Ready(3)
-	var s corev1.Secret
-	if err := r.Client.Get(t.Context(), client.ObjectKey{Namespace: r.Namespace, Name: "rook-ceph-mon"}, &s); err != nil {
+
+	var secret corev1.Secret
+	if err := r.Client.Get(t.Context(), client.ObjectKey{Namespace: r.Namespace, Name: "rook-ceph-mon"}, &secret); err != nil {
 		t.Fatal(err)
 	}
-	saved := s.DeepCopy()
-	s.Finalizers = nil
-	if err := r.Client.Update(t.Context(), &s); err != nil {
+	saved := secret.DeepCopy()
+	secret.Finalizers = nil
+	if err := r.Client.Update(t.Context(), &secret); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Client.Delete(t.Context(), &s); err != nil {
+	if err := r.Client.Delete(t.Context(), &secret); err != nil {
 		t.Fatal(err)
 	}
+
 	r.Restart()
 	r.Condition("lifecycle", "False", "refusing to bootstrap a new cluster")
-	if err := r.Client.Get(t.Context(), client.ObjectKeyFromObject(saved), &s); err == nil {
-		t.Fatal("a new identity was made")
+	if err := r.Client.Get(t.Context(), client.ObjectKeyFromObject(saved), &secret); err == nil {
+		t.Fatal("Secret rook-ceph-mon exists again, want no new identity")
 	}
-	saved.ResourceVersion, saved.UID = "", ""
+
+	// The user restores the Secret from a backup.
+	saved.ResourceVersion = ""
+	saved.UID = ""
 	if err := r.Client.Create(t.Context(), saved); err != nil {
 		t.Fatal(err)
 	}
 	r.Ready(3)
 }
 
+// The prepare Job of node 2 does not end. The other nodes get their OSDs, but the cluster is not Ready until that Job ends.
 func TestANodeThatHangsDelaysNoOther(t *testing.T) {
-	r := newRig(t, 3, 1)
+	r := newRig(t, rigSize{nodes: 3, disksPerNode: 1})
 	r.Sim.Hold(r.Node(2), true)
 	r.Create()
+
 	r.Eventually(40*time.Second, "the other nodes' OSDs", func() error {
 		if n := len(r.Ceph.RunningOSDs()); n != 2 {
-			return fmt.Errorf("%d OSDs", n)
+			return fmt.Errorf("%d OSDs run, want 2", n)
 		}
 		return nil
 	})
@@ -109,14 +127,17 @@ func TestANodeThatHangsDelaysNoOther(t *testing.T) {
 	if r.Get().Status.Phase == cephv1.ConditionReady {
 		t.Error("Ready while a node's OSDs are missing")
 	}
+
 	r.Sim.Hold(r.Node(2), false)
 	r.Ready(3)
 }
 
+// Edits of a running cluster reach its daemons: first a lower mgr count, then an annotation for all pods.
 func TestSpecEdits(t *testing.T) {
-	r := newRig(t, 3, 1)
+	r := newRig(t, rigSize{nodes: 3, disksPerNode: 1})
 	r.Create()
 	r.Ready(3)
+
 	r.Edit(func(cl *cephv1.CephCluster) { cl.Spec.Mgr.Count = 1 })
 	r.Eventually(10*time.Second, "one mgr", func() error {
 		var list appsv1.DeploymentList
@@ -124,10 +145,11 @@ func TestSpecEdits(t *testing.T) {
 			return err
 		}
 		if len(list.Items) != 1 {
-			return fmt.Errorf("%d mgrs", len(list.Items))
+			return fmt.Errorf("%d mgrs, want 1", len(list.Items))
 		}
 		return nil
 	})
+
 	// A change of the pods' template rolls mons and OSDs one set at a time.
 	r.Edit(func(cl *cephv1.CephCluster) {
 		cl.Spec.Annotations = cephv1.AnnotationsSpec{"all": {"example.com/x": "1"}}
@@ -153,45 +175,92 @@ func TestSpecEdits(t *testing.T) {
 // An invalid or ambiguous spec yields a condition naming the field within seconds, and nothing is
 // created for it.
 func TestBadSpecsNameTheField(t *testing.T) {
-	// App labels of the workloads that must not be created.
-	const nothing, noOSDs = "rook-ceph-mon", "rook-ceph-osd-prepare"
+	// These are the app labels of the first workload of a cluster, and of the first workload of an OSD.
+	const monApp, prepareApp = "rook-ceph-mon", "rook-ceph-osd-prepare"
 	cases := []struct {
-		name, condition, wantText string
-		change                    func(*cephv1.CephCluster)
-		absent                    string
+		name   string
+		change func(*cephv1.CephCluster)
+		// condition must become False, with wantText in its message.
+		condition, wantText string
+		// absentApp, if set, is the app label of the workloads that must not be created.
+		absentApp string
 	}{
-		{"forbidden directory", "lifecycle", "spec.dataDirHostPath", func(cl *cephv1.CephCluster) { cl.Spec.DataDirHostPath = "/etc/ceph" }, nothing},
-		{"no such node", "provisioning", "spec.storage.nodes[1].name", func(cl *cephv1.CephCluster) {
-			cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: "nowhere"})
-		}, ""},
-		{"invalid setting", "provisioning", "spec.storage.config[osdsPerDevice]", func(cl *cephv1.CephCluster) {
-			cl.Spec.Storage.Config = map[string]string{"osdsPerDevice": "two"}
-		}, noOSDs},
-		{"invalid setting of a node", "provisioning", "spec.storage.nodes[0].config[encryptedDevice]", func(cl *cephv1.CephCluster) {
-			cl.Spec.Storage.Nodes[0].Config = map[string]string{"encryptedDevice": "yes"}
-		}, noOSDs},
-		{"filter that is no regexp", "provisioning", "deviceFilter", func(cl *cephv1.CephCluster) {
-			cl.Spec.Storage.UseAllDevices, cl.Spec.Storage.DeviceFilter = nil, "sd["
-		}, noOSDs},
-		{"path filter that is no regexp", "provisioning", "devicePathFilter", func(cl *cephv1.CephCluster) {
-			cl.Spec.Storage.UseAllDevices, cl.Spec.Storage.DevicePathFilter = nil, "(/dev"
-		}, noOSDs},
-		{"no such device", "provisioning", "/dev/nowhere", func(cl *cephv1.CephCluster) {
-			cl.Spec.Storage.UseAllDevices, cl.Spec.Storage.Devices = nil, []cephv1.Device{{Name: "/dev/nowhere"}}
-		}, "rook-ceph-osd"},
+		{
+			name:      "forbidden directory",
+			condition: "lifecycle",
+			wantText:  "spec.dataDirHostPath",
+			change:    func(cl *cephv1.CephCluster) { cl.Spec.DataDirHostPath = "/etc/ceph" },
+			absentApp: monApp,
+		},
+		{
+			name:      "no such node",
+			condition: "provisioning",
+			wantText:  "spec.storage.nodes[1].name",
+			change: func(cl *cephv1.CephCluster) {
+				cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: "nowhere"})
+			},
+		},
+		{
+			name:      "invalid setting",
+			condition: "provisioning",
+			wantText:  "spec.storage.config[osdsPerDevice]",
+			change: func(cl *cephv1.CephCluster) {
+				cl.Spec.Storage.Config = map[string]string{"osdsPerDevice": "two"}
+			},
+			absentApp: prepareApp,
+		},
+		{
+			name:      "invalid setting of a node",
+			condition: "provisioning",
+			wantText:  "spec.storage.nodes[0].config[encryptedDevice]",
+			change: func(cl *cephv1.CephCluster) {
+				cl.Spec.Storage.Nodes[0].Config = map[string]string{"encryptedDevice": "yes"}
+			},
+			absentApp: prepareApp,
+		},
+		{
+			name:      "filter that is no regexp",
+			condition: "provisioning",
+			wantText:  "deviceFilter",
+			change: func(cl *cephv1.CephCluster) {
+				cl.Spec.Storage.UseAllDevices = nil
+				cl.Spec.Storage.DeviceFilter = "sd["
+			},
+			absentApp: prepareApp,
+		},
+		{
+			name:      "path filter that is no regexp",
+			condition: "provisioning",
+			wantText:  "devicePathFilter",
+			change: func(cl *cephv1.CephCluster) {
+				cl.Spec.Storage.UseAllDevices = nil
+				cl.Spec.Storage.DevicePathFilter = "(/dev"
+			},
+			absentApp: prepareApp,
+		},
+		{
+			name:      "no such device",
+			condition: "provisioning",
+			wantText:  "/dev/nowhere",
+			change: func(cl *cephv1.CephCluster) {
+				cl.Spec.Storage.UseAllDevices = nil
+				cl.Spec.Storage.Devices = []cephv1.Device{{Name: "/dev/nowhere"}}
+			},
+			absentApp: "rook-ceph-osd",
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			r := newRig(t, 1, 1)
-			r.Create(func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1; cl.Spec.Mgr.Count = 1 }, c.change)
+			r := newRig(t, rigSize{nodes: 1, disksPerNode: 1})
+			r.Create(oneMonAndMgr, c.change)
 			r.Condition(c.condition, "False", c.wantText)
-			if c.absent == "" {
+			if c.absentApp == "" {
 				return
 			}
 			r.Settle()
 			for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &batchv1.JobList{}, &corev1.PodList{}} {
-				if err := r.Client.List(t.Context(), list, client.InNamespace(r.Namespace), client.MatchingLabels{"app": c.absent}); err != nil || meta.LenList(list) != 0 {
-					t.Errorf("%d of %T with app %s: %v", meta.LenList(list), list, c.absent, err)
+				if err := r.Client.List(t.Context(), list, client.InNamespace(r.Namespace), client.MatchingLabels{"app": c.absentApp}); err != nil || meta.LenList(list) != 0 {
+					t.Errorf("%d items in %T with app %s, error %v; want none", meta.LenList(list), list, c.absentApp, err)
 				}
 			}
 		})
@@ -199,9 +268,10 @@ func TestBadSpecsNameTheField(t *testing.T) {
 }
 
 func TestASecondClusterInANamespaceIsRefused(t *testing.T) {
-	r := newRig(t, 1, 1)
-	r.Create(func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1; cl.Spec.Mgr.Count = 1 })
+	r := newRig(t, rigSize{nodes: 1, disksPerNode: 1})
+	r.Create(oneMonAndMgr)
 	r.Ready(1)
+
 	second := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "another", Namespace: r.Namespace}, Spec: *r.Get().Spec.DeepCopy()}
 	if err := r.Client.Create(t.Context(), second); err != nil {
 		t.Fatal(err)
@@ -213,9 +283,11 @@ func TestASecondClusterInANamespaceIsRefused(t *testing.T) {
 		}
 		c := statustest.Find(&cl, "lifecycle")
 		if c == nil || c.Status != "False" || !strings.Contains(c.Message, "rook-ceph already exists") {
-			return fmt.Errorf("%+v", c)
+			return fmt.Errorf("lifecycle = %+v, want it to be False and name the first cluster", c)
 		}
 		return nil
 	})
+
+	// The first cluster is not affected.
 	r.Ready(1)
 }

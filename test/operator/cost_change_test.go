@@ -44,7 +44,8 @@ type meter struct {
 	osds   int
 	parser inventory.Parser
 	memos  kit.Memos
-	live   cost
+	// live has the two counters of cost that meteredReader fills.
+	live cost
 }
 
 // meteredReader counts live reads.
@@ -88,6 +89,7 @@ func newMeter(t *testing.T, nodes int) *meter {
 	return m
 }
 
+// measure returns the work that the operator does while change runs.
 func (m *meter) measure(change func()) cost {
 	parsed := m.parser.Parses()
 	computed := m.memos.Computed()
@@ -106,6 +108,7 @@ func (m *meter) must(err error) {
 	}
 }
 
+// until runs the operator until done returns true.
 func (m *meter) until(what string, done func() bool) {
 	m.T.Helper()
 	m.Eventually(10*time.Minute, what, func() error {
@@ -135,6 +138,7 @@ func (m *meter) annotate(id int, key, value string) {
 	m.must(m.Client.Update(m.T.Context(), d))
 }
 
+// oneOSDDown measures an OSD that goes down, is reported, and comes back.
 func (m *meter) oneOSDDown() cost {
 	return m.measure(func() {
 		m.Sim.Break("osd.0", true)
@@ -145,6 +149,7 @@ func (m *meter) oneOSDDown() cost {
 	})
 }
 
+// oneReplacement measures the replacement of the disk of osd.0, from the request until the new OSD is up.
 func (m *meter) oneReplacement() cost {
 	old := m.osd(0).UUID
 	return m.measure(func() {
@@ -161,7 +166,8 @@ func (m *meter) oneReplacement() cost {
 	})
 }
 
-// oneBatch measures from the start of the third batch to that of the fourth. The edit itself changes every OSD.
+// oneBatch measures one batch of a rollout, from the start of the third batch to the start of the fourth. The edit that starts the
+// rollout changes every OSD, so it is not measured.
 func (m *meter) oneBatch() cost {
 	m.Edit(func(cl *cephv1.CephCluster) {
 		cl.Spec.Resources = cephv1.ResourceSpec{"osd": {Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1")}}}
@@ -176,13 +182,14 @@ func (m *meter) oneBatch() cost {
 			return false
 		})
 	}
+
 	awaitBatch(3)
 	return m.measure(func() { awaitBatch(4) })
 }
 
-// The work in cost depends on the change, and not on the size of the cluster.
+// Each change must cost exactly as much in a cluster of 20 nodes as in one of 5.
 //
-// This is not counted, and stays linear: each reconcile lists the cached objects, joins the rows, resolves each
+// Some work is not counted, and stays linear: each reconcile lists the cached objects, joins the rows, resolves each
 // OSD's settings and compares them with the remembered ones. The records on PVCs are decoded each time.
 func TestCostFollowsChange(t *testing.T) {
 	small := newMeter(t, 5)
@@ -192,10 +199,10 @@ func TestCostFollowsChange(t *testing.T) {
 		change    func(*meter) cost
 		fullLists int
 	}{
-		{"one OSD down", (*meter).oneOSDDown, 0},
+		{name: "one OSD down", change: (*meter).oneOSDDown, fullLists: 0},
 		// Before an OSD is marked out, the requests ahead of it are read live. No selector finds annotations.
-		{"one replacement", (*meter).oneReplacement, 1},
-		{"one batch", (*meter).oneBatch, 0},
+		{name: "one replacement", change: (*meter).oneReplacement, fullLists: 1},
+		{name: "one batch", change: (*meter).oneBatch, fullLists: 0},
 	} {
 		want := c.change(small)
 		got := c.change(large)

@@ -41,9 +41,9 @@ type settled struct {
 	store   *kittest.Store
 	cluster *cephtest.Cluster
 	env     kit.Env
-	// process returns what a new operator runs.
+	// process returns the parts of a newly started operator, which remembers nothing.
 	process func() operator.Parts
-	// world is the operator that created the cluster, with its nodes. live has its reads.
+	// world is the operator that created the cluster, with its nodes. live has that operator's uncached reads.
 	world *kittest.World
 	live  *liveReads
 }
@@ -57,22 +57,25 @@ func newSettledOn(t *testing.T, nodes int) settled {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, cluster := store.Client(), cephtest.New(t, cephtest.StrictReads())
-	world, live := sim.InMemory(t, c, namespace, cluster), &liveReads{Reader: c}
+	c := store.Client()
+	cluster := cephtest.New(t, cephtest.StrictReads())
+	simulation := sim.InMemory(t, c, namespace, cluster)
+	live := &liveReads{Reader: c}
 	for i := range nodes {
 		n := fmt.Sprint("n", i+1)
-		world.AddNode(n, "topology.rook.io/rack", fmt.Sprint("rack", i%3))
-		world.AddDisk(n, "sdb")
-		world.AddDisk(n, "sdc")
+		simulation.AddNode(n, "topology.rook.io/rack", fmt.Sprint("rack", i%3))
+		simulation.AddDisk(n, "sdb")
+		simulation.AddDisk(n, "sdc")
 	}
+
 	// Each process has its own Ceph connection state.
 	process := func() operator.Parts {
 		var shared *ceph.Sharing
-		as := ""
+		fsid := ""
 		dial := func(_ string, cfg conn.Config) ceph.Commander {
-			if shared == nil || as != cfg.FSID {
-				as = cfg.FSID
-				shared = ceph.NewSharing(sim.Bootstrapped{Cluster: cluster, As: as})
+			if shared == nil || fsid != cfg.FSID {
+				fsid = cfg.FSID
+				shared = ceph.NewSharing(sim.Bootstrapped{Cluster: cluster, As: fsid})
 			}
 			return shared
 		}
@@ -81,7 +84,8 @@ func newSettledOn(t *testing.T, nodes int) settled {
 			Operator: pods.Operator{Image: "castellan:test", Namespace: namespace, Version: "test"}, Settings: operator.DefaultSettings,
 		}
 	}
-	w := &kittest.World{Env: kit.Env{Client: c, Live: live}, Drivers: process().Drivers(), Step: world.Step, Time: store.Clock}
+
+	w := &kittest.World{Env: kit.Env{Client: c, Live: live}, Drivers: process().Drivers(), Step: simulation.Step, Time: store.Clock}
 	w.TrustInputs = testlevel.Quick()
 	create := func(ctx context.Context, _ *kittest.World) error {
 		cl := &cephv1.CephCluster{
@@ -94,14 +98,16 @@ func newSettledOn(t *testing.T, nodes int) settled {
 		}
 		return c.Create(ctx, cl)
 	}
+
 	if _, err := kittest.Play(t, kittest.Scenario{
 		World: func(testing.TB) *kittest.World { return w }, Settle: 65 * time.Second,
 		Acts: []kittest.Act{{Name: "create", Do: create}},
 	}, 0, kittest.Before); err != nil {
 		t.Fatal(err)
 	}
+
 	s := settled{store: store, cluster: cluster, env: w.Env, process: process, world: w, live: live}
-	s.env.Hook = nil
+	s.env.Hook = nil // that of the finished scenario
 	if st := s.get(t).Status; st.Phase != cephv1.ConditionReady || st.OSD == nil || st.OSD.Up != 2*nodes {
 		t.Fatalf("the cluster is not ready: phase %s, %s, OSDs %+v", st.Phase, st.Message, st.OSD)
 	}
@@ -117,7 +123,7 @@ func (s settled) get(t *testing.T) *cephv1.CephCluster {
 	return &cl
 }
 
-// reconcileAll reconciles everything once in a new operator. No reconcile may fail.
+// reconcileAll reconciles everything once in a new operator, and returns the number of reconciles. No reconcile may fail.
 func (s settled) reconcileAll(t *testing.T) int {
 	t.Helper()
 	s.store.ResetWrites()
@@ -148,16 +154,18 @@ func TestAClusterWithoutItsStatus(t *testing.T) {
 	if err := s.store.Client().Status().Update(t.Context(), cl); err != nil {
 		t.Fatal(err)
 	}
-	// One daemon of each sort is to be started again.
+
+	// Without their Deployments, the operator has to start an OSD and a mgr again.
 	for _, name := range []string{"rook-ceph-osd-0", "rook-ceph-mgr-b"} {
 		if err := s.store.Client().Delete(t.Context(), &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	s.reconcileAll(t)
 	for _, c := range s.cluster.Commands() {
 		if c.Mutating {
-			t.Errorf("Ceph is changed: %s", c.Command)
+			t.Errorf("the operator sent %s, want no change to Ceph", c.Command)
 		}
 	}
 }
@@ -167,6 +175,7 @@ func TestAClusterWithoutItsStatus(t *testing.T) {
 func TestSteadyStateCommandBudget(t *testing.T) {
 	s := newSettled(t)
 	reconciles := s.reconcileAll(t)
+
 	count := map[string]int{}
 	for _, c := range s.cluster.Commands() {
 		count[c.Prefix]++
@@ -174,15 +183,18 @@ func TestSteadyStateCommandBudget(t *testing.T) {
 			t.Errorf("a steady-state reconcile changes Ceph: %s", c.Command)
 		}
 	}
+
 	if got := s.store.Writes(); len(got) > 0 {
 		t.Errorf("a steady-state reconcile writes %v", got)
 	}
+
 	summary := make([]string, 0, len(count))
 	sum := 0
 	for _, prefix := range slices.Sorted(maps.Keys(count)) {
 		summary = append(summary, fmt.Sprintf("%d %s", count[prefix], prefix))
 		sum += count[prefix]
 	}
+
 	t.Logf("%d reconciles, %d commands: %s", reconciles, sum, strings.Join(summary, ", "))
 	if reconciles < 13 || sum == 0 {
 		t.Errorf("only %d reconciles and %d commands: not all controllers ran", reconciles, sum)
@@ -213,23 +225,32 @@ func (l *liveReads) List(ctx context.Context, list client.ObjectList, opts ...cl
 	return err
 }
 
+// A live read bypasses the cache and costs the API server. An idle operator makes none, and a rescan reads each OSD's Deployment
+// once.
 func TestLiveReadsAreProportionalToTheChange(t *testing.T) {
 	s := newSettled(t)
-	ctx, c := t.Context(), s.store.Client()
+	ctx := t.Context()
+	c := s.store.Client()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	live, parts := &liveReads{Reader: c}, s.process()
-	s.env.Live, parts.Access.Live = live, live
+
+	live := &liveReads{Reader: c}
+	parts := s.process()
+	s.env.Live = live
+	parts.Access.Live = live
 	var runners []kittest.Runner
 	for _, d := range parts.Drivers() {
 		runners = append(runners, d(s.env))
 	}
+
+	// rounds resets the counters, and runs every controller n times.
 	rounds := func(n int) {
-		live.reads, live.deployments = nil, 0
+		live.reads = nil
+		live.deployments = 0
 		for _, r := range slices.Repeat(runners, n) {
 			keys, err := r.Keys(ctx, c)
 			must(err)
@@ -239,26 +260,33 @@ func TestLiveReadsAreProportionalToTheChange(t *testing.T) {
 			}
 		}
 	}
+
+	// The first round warms up the new operator.
 	rounds(1)
-	if rounds(1); len(live.reads) > 0 {
-		t.Errorf("with nothing to do: %v", live.reads)
+	rounds(1)
+	if len(live.reads) > 0 {
+		t.Errorf("live reads with nothing to do = %v, want none", live.reads)
 	}
 
+	// osd.0 is purged, and its disk stays in the node. Five OSDs remain.
 	s.cluster.StopOSD(0)
 	must(cephosd.Down(0).Do(ctx, s.cluster))
 	must(cephosd.PurgeUnchecked(0).Do(ctx, s.cluster))
 	must(c.Delete(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "rook-ceph-osd-0"}}))
-	if rounds(1); len(live.reads) > 0 {
-		t.Errorf("with the disk of a purged OSD: %v", live.reads)
+	rounds(1)
+	if len(live.reads) > 0 {
+		t.Errorf("live reads with the disk of a purged OSD = %v, want none", live.reads)
 	}
 
 	cl := s.get(t)
 	metav1.SetMetaDataAnnotation(&cl.ObjectMeta, "castellan.ceph.io/rescan", "1")
 	must(c.Update(ctx, cl))
-	if rounds(2); live.deployments != 5 {
+	rounds(2)
+	if live.deployments != 5 {
 		t.Errorf("scanning all nodes read %d Deployments, want each of 5 once", live.deployments)
 	}
 
+	// The watch of the replace controller maps a node's report to the OSDs to reconcile.
 	report := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Labels: map[string]string{"app": "rook-ceph-osd"}}}
 	live.reads = nil
 	for _, w := range replace.Options().Watches {
@@ -266,8 +294,9 @@ func TestLiveReadsAreProportionalToTheChange(t *testing.T) {
 			w.Map(ctx, live, report)
 		}
 	}
+
 	if len(live.reads) > 0 {
-		t.Errorf("without a replacement, a node's report reads %v", live.reads)
+		t.Errorf("without a replacement, a node's report reads %v, want no live read", live.reads)
 	}
 }
 
@@ -277,6 +306,7 @@ func TestHealthyClusterHasFewConditions(t *testing.T) {
 	for _, c := range cl.Status.Conditions {
 		types = append(types, string(c.Type))
 	}
+
 	t.Log(types)
 	if len(types) > 6 || !cephv1.IsConditionTrue(cl.Status.Conditions, cephv1.ConditionReady) {
 		t.Errorf("conditions %v with the message %q, want at most six, and Ready", types, cl.Status.Message)

@@ -37,6 +37,7 @@ func crdKinds(t *testing.T) sets.Set[string] {
 		}
 		kinds.Insert(crd.Spec.Names.Kind)
 	}
+
 	if !kinds.Has("CephCluster") {
 		t.Fatalf("found the CRDs %v", kinds)
 	}
@@ -48,6 +49,7 @@ func TestEveryCRDHasAController(t *testing.T) {
 	for _, d := range slices.Concat(controller.Ceph(controller.Deps{}), controller.CSI(controller.Deps{}, store.Direct(nil, nil), csi.Options{})) {
 		kinds.Delete(kit.KindOf(d.Primary))
 	}
+
 	if len(kinds) > 0 {
 		t.Errorf("no controller in internal/controller/controllers.go reconciles %v", sets.List(kinds))
 	}
@@ -71,30 +73,44 @@ var exempt = []string{
 // a controller, and from one of that kind if several kinds share the field's type.
 func TestEverySpecFieldIsUsedOrReported(t *testing.T) {
 	code := loadCode(t)
-	fields, sharing := map[string]*types.Var{}, map[*types.Var]sets.Set[string]{}
-	anywhere, byKind := sets.New[types.Object](), map[string]sets.Set[types.Object]{}
+
+	fields := map[string]*types.Var{} // by path, such as "CephCluster.spec.mon.count"
+	kindsWithField := map[*types.Var]sets.Set[string]{}
+	readAnywhere := sets.New[types.Object]()          // what any controller reads
+	readByKind := map[string]sets.Set[types.Object]{} // what the controllers of one kind read
 	for kind := range crdKinds(t) {
-		byKind[kind] = code.reachable(code.controllers[kind])
-		maps.Copy(anywhere, byKind[kind])
+		readByKind[kind] = code.reachable(code.controllers[kind])
+		maps.Copy(readAnywhere, readByKind[kind])
 		spec, _, _ := types.LookupFieldOrMethod(code.api[kind], false, nil, "Spec")
 		walkFields(spec.Type(), kind+".spec", func(path string, f *types.Var) {
-			fields[path], sharing[f] = f, sharing[f].Union(sets.New(kind))
+			fields[path] = f
+			kindsWithField[f] = kindsWithField[f].Union(sets.New(kind))
 		})
 	}
-	needless, unread := sets.New(exempt...), "none"
+
+	unusedExemptions := sets.New(exempt...)
+
+	// The paths are sorted, so the fields inside an unread field follow it. They are not reported again.
+	lastUnread := "none"
 	for _, path := range slices.Sorted(maps.Keys(fields)) {
 		kind, _, _ := strings.Cut(path, ".")
-		if f := fields[path]; byKind[kind].Has(f) || len(sharing[f]) == 1 && anywhere.Has(f) || strings.HasPrefix(path, unread+".") {
+		field := fields[path]
+		onlyInThisKind := len(kindsWithField[field]) == 1
+		isRead := readByKind[kind].Has(field) || onlyInThisKind && readAnywhere.Has(field)
+		if isRead || strings.HasPrefix(path, lastUnread+".") {
 			continue
 		}
-		unread = path
+
+		lastUnread = path
 		patterns := slices.DeleteFunc(slices.Clone(exempt), func(pattern string) bool { return !must(filepath.Match(pattern, path)) })
-		if needless.Delete(patterns...); len(patterns) == 0 {
+		unusedExemptions.Delete(patterns...)
+		if len(patterns) == 0 {
 			t.Errorf("%s is neither used nor reported as unsupported", path)
 		}
 	}
-	if len(needless) > 0 {
-		t.Errorf("these exemptions are no longer needed: %v", sets.List(needless))
+
+	if len(unusedExemptions) > 0 {
+		t.Errorf("these exemptions are no longer needed: %v", sets.List(unusedExemptions))
 	}
 	t.Logf("%d fields", len(fields))
 }
@@ -106,14 +122,14 @@ func inAPI(pkg *types.Package) bool {
 // walkFields visits the fields of an API type. Types of Kubernetes are passed on whole, and are leaves.
 func walkFields(typ types.Type, path string, visit func(string, *types.Var)) {
 	switch typ := typ.Underlying().(type) {
-	case interface{ Elem() types.Type }:
+	case interface{ Elem() types.Type }: // a pointer, slice or map
 		walkFields(typ.Elem(), path, visit)
 	case *types.Struct:
 		for i := range typ.NumFields() {
 			name, _, _ := strings.Cut(reflect.StructTag(typ.Tag(i)).Get("json"), ",")
 			switch f := typ.Field(i); {
-			case !inAPI(f.Pkg()) || name == "-":
-			case name == "":
+			case !inAPI(f.Pkg()) || name == "-": // not a field of our API
+			case name == "": // an inlined struct
 				walkFields(f.Type(), path, visit)
 			default:
 				visit(path+"."+name, f)
@@ -129,7 +145,8 @@ type code struct {
 	uses map[types.Object][]types.Object
 	// controllers holds, by kind, the declarations of the packages with a method "New() *Kind".
 	controllers map[string][]types.Object
-	api         map[string]types.Type
+	// api holds the types that are declared under api/, by name.
+	api map[string]types.Type
 }
 
 func loadCode(t *testing.T) code {
@@ -138,12 +155,13 @@ func loadCode(t *testing.T) code {
 	if err != nil || packages.PrintErrors(list) > 0 {
 		t.Fatalf("loading the source: %v", err)
 	}
-	c := code{map[types.Object][]types.Object{}, map[string][]types.Object{}, map[string]types.Type{}}
+	c := code{uses: map[types.Object][]types.Object{}, controllers: map[string][]types.Object{}, api: map[string]types.Type{}}
 	for _, pkg := range list {
 		var declared []types.Object
 		for _, name := range pkg.Types.Scope().Names() {
 			obj := pkg.Types.Scope().Lookup(name)
-			if declared = append(declared, obj); inAPI(pkg.Types) {
+			declared = append(declared, obj)
+			if inAPI(pkg.Types) {
 				c.api[name] = obj.Type()
 			} else if named, ok := obj.Type().(*types.Named); ok {
 				for method := range named.Methods() { // they may be called through an interface
@@ -164,6 +182,8 @@ func loadCode(t *testing.T) code {
 	return c
 }
 
+// reconciledKinds returns the kinds that a package has a controller for. A controller is a declared or instantiated type with a
+// method "New() *Kind".
 func reconciledKinds(pkg *packages.Package, declared []types.Object) sets.Set[string] {
 	kinds := sets.New[string]()
 	add := func(typ types.Type) {
@@ -174,15 +194,18 @@ func reconciledKinds(pkg *packages.Package, declared []types.Object) sets.Set[st
 			}
 		}
 	}
+
 	for _, obj := range declared {
 		add(obj.Type())
 	}
+
 	for _, instance := range pkg.TypesInfo.Instances {
 		add(instance.Type)
 	}
 	return kinds
 }
 
+// addFile records the uses of each function, variable and constant in a file.
 func (c code) addFile(info *types.Info, file *ast.File) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -197,11 +220,13 @@ func (c code) addFile(info *types.Info, file *ast.File) {
 	})
 }
 
+// addUses records what the body of the declaration from reads. Assigning to a field, or setting it in a literal, is not a read.
 func (c code) addUses(info *types.Info, from types.Object, body ast.Node) {
 	written := map[ast.Node]bool{}
 	ast.Inspect(body, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.CallExpr:
+			// Converting a struct to another type reads all of its fields.
 			if !info.Types[n.Fun].IsType() {
 				break
 			}
@@ -231,6 +256,7 @@ func (c code) addUses(info *types.Info, from types.Object, body ast.Node) {
 	})
 }
 
+// reachable returns the roots, and all that they use directly or indirectly.
 func (c code) reachable(roots []types.Object) sets.Set[types.Object] {
 	seen := sets.New[types.Object]()
 	for queue := slices.Clone(roots); len(queue) > 0; queue = queue[1:] {

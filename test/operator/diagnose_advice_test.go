@@ -27,25 +27,29 @@ func (w *world) askAfter(elapsed time.Duration) {
 	w.plugin.Now = func() time.Time { return now }
 }
 
-// setHistory sets when a daemon's container started, and how its predecessor ended, which may be nil. It returns the daemon's node.
+// setHistory sets when a daemon's container started, and how the previous container of the pod ended. before is nil if the pod has
+// had no other. It returns the daemon's node.
 func (w *world) setHistory(kind, id string, started time.Time, before *corev1.ContainerStateTerminated) string {
 	var pods corev1.PodList
-	w.must(w.c.List(w.Context(), &pods, client.MatchingLabels{"app": "rook-ceph-" + kind, "ceph_daemon_id": id}))
+	w.must(w.client.List(w.Context(), &pods, client.MatchingLabels{"app": "rook-ceph-" + kind, "ceph_daemon_id": id}))
 	pod := &pods.Items[0]
 	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: pod.Spec.Containers[0].Name, Ready: true}}
 	container := &pod.Status.ContainerStatuses[0]
 	container.State = corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(started)}}
 	container.LastTerminationState.Terminated = before
-	w.must(w.c.Status().Update(w.Context(), pod))
+	w.must(w.client.Status().Update(w.Context(), pod))
 	return pod.Spec.NodeName
 }
 
+// osd.1 has run for an hour when Ceph marks it down, and it comes straight back.
 func TestFlappingOSDIsAProblemWhileItIsUp(t *testing.T) {
 	w := newWorld(t)
 	node := w.setHistory("osd", "1", w.ceph.Now().Add(-time.Hour), nil)
 	w.must(osd.Down(1).Do(t.Context(), w.ceph))
 	markedDown := w.ceph.Now()
 	w.ceph.Tick(20)
+
+	// askAt sets the plugin's clock to some time after osd.1 was marked down.
 	askAt := func(elapsed time.Duration) { w.askAfter(markedDown.Add(elapsed).Sub(w.ceph.Now())) }
 
 	askAt(20 * time.Second)
@@ -53,8 +57,9 @@ func TestFlappingOSDIsAProblemWhileItIsUp(t *testing.T) {
 	for _, subject := range []string{"osd.1", "node/" + node, "pool/vms", "cluster"} {
 		w.why(subject, flapping)
 	}
+
 	w.why("osd.0", "ok")
-	w.status("1 problem.\n\nCause: osd.1 on node "+node+": is flapping", "")
+	w.statusMatches("1 problem.\n\nCause: osd.1 on node " + node + ": is flapping")
 
 	t.Log("an OSD that has stopped itself after several flaps is still flapping")
 	w.setHistory("osd", "1", markedDown.Add(5*time.Second), &corev1.ContainerStateTerminated{FinishedAt: metav1.NewTime(markedDown)})
@@ -96,8 +101,9 @@ func TestRecentSlowRequestsAreAWarning(t *testing.T) {
 	for _, subject := range []string{"osd.1", "pool/vms", "cluster"} {
 		w.why(subject, "warning|SLOW_OPS: none now, but 20m ago: 3 slow ops*[osd.1 on node n*] => if it happens again, check the disks*")
 	}
+
 	w.why("osd.0", "ok")
-	w.status("1 warning.\n\nCause: SLOW_OPS: none now", "")
+	w.statusMatches("1 warning.\n\nCause: SLOW_OPS: none now")
 
 	w.askAfter(2 * time.Hour)
 	w.why("cluster", "ok")
@@ -118,9 +124,11 @@ func TestPoolWithoutEnoughHostsNamesTheEdit(t *testing.T) {
 	w.why("pool/vms", "warning|pool vms: cannot become clean*|POOL_NEARFULL: *")
 }
 
+// Node n2 reports three unused disks. Only the one with old data is worth a warning, which concerns the cluster only once Ceph lacks
+// OSDs.
 func TestUsedDiskIsNamedWhenOSDsAreLacking(t *testing.T) {
 	w := newWorld(t)
-	all, err := reports.StatusMaps(t.Context(), w.c, ns)
+	all, err := reports.StatusMaps(t.Context(), w.client, ns)
 	w.must(err)
 	for _, report := range all {
 		if reports.Node(report) == "n2" {
@@ -128,9 +136,10 @@ func TestUsedDiskIsNamedWhenOSDsAreLacking(t *testing.T) {
 			system := `{"path":"/dev/sda","reason":"` + string(wire.Mounted) + `"}`
 			parentOfOSD := `{"path":"/dev/sdf","reason":"` + string(wire.HasHolders) + `"}`
 			report.Data["devices"] = strings.Replace(report.Data["devices"], "[", "["+used+","+system+","+parentOfOSD+",", 1)
-			w.must(w.c.Update(t.Context(), report))
+			w.must(w.client.Update(t.Context(), report))
 		}
 	}
+
 	const named = "warning|disk /dev/sde of node n2, serial E: is not used: it holds a ext4 signature => " +
 		"to keep the disk's data*only if nothing on it is needed*`wipefs --all /dev/disk/by-id/e` on node n2*castellan.ceph.io/rescan=*"
 
@@ -149,6 +158,7 @@ func TestClusterIsNotOKWhileOneOfItsResourcesFails(t *testing.T) {
 	w.why("cluster", "warning|CephBlockPool rook-ceph/fast: *tape*")
 }
 
+// Two health checks have the same remedy, which why must print only once.
 func TestCausesShareTheirRemedy(t *testing.T) {
 	w := newWorld(t)
 	w.ceph.SetHealth("OSD_NEARFULL", "HEALTH_WARN", "1 nearfull osd(s)", "osd.1 is near full")
@@ -161,7 +171,7 @@ func TestCausesShareTheirRemedy(t *testing.T) {
 	if strings.Count(text.String(), "Cause: ") != 2 || strings.Count(text.String(), "/docs/guides/reclaim-space.md") != 1 {
 		t.Errorf("want two causes and one link to the guide:\n%s", &text)
 	}
-	w.status(`OSD_NEARFULL: .*osd.1 on node n`, "")
+	w.statusMatches(`OSD_NEARFULL: .*osd.1 on node n`)
 }
 
 func TestDownOSDDoesNotHideUnfoundObjects(t *testing.T) {
@@ -172,23 +182,27 @@ func TestDownOSDDoesNotHideUnfoundObjects(t *testing.T) {
 	w.why("cluster", "problem|OBJECT_UNFOUND: * => *wipe no disk*")
 }
 
+// A RADOS namespace blocks the deletion of its pool. The advice must offer to undo the deletion before it says how to finish it.
 func TestBlockedDeletionFirstOffersTheWayBack(t *testing.T) {
 	w := newWorld(t)
 	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephBlockPoolRadosNamespace, metadata: {name: team, namespace: rook-ceph}, spec: {blockPoolName: vms}}`)
 	w.settle()
-	w.must(w.c.Delete(t.Context(), w.parse(`{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: vms, namespace: rook-ceph}}`)[0]))
+
+	w.must(w.client.Delete(t.Context(), w.parse(`{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: vms, namespace: rook-ceph}}`)[0]))
 	w.why("cephblockpool/vms", "problem|CephBlockPool rook-ceph/vms: is being deleted* => if the deletion was a mistake*")
-	w.must(w.c.Delete(t.Context(), w.cluster()))
+
+	w.must(w.client.Delete(t.Context(), w.cluster()))
 	w.settle()
 
 	const undo = " => if the deletion was a mistake, undo it with kubectl castellan -n rook-ceph restore-deleted"
 	w.why("cephblockpool/vms", "problem|CephBlockPool rook-ceph/vms: *deletion waits for*"+undo+"; otherwise *delete them")
-	w.status("restore-deleted otherwise delete them", "")
+	w.statusMatches("restore-deleted otherwise delete them")
 }
 
+// The spec has placement.osds, a typo for placement.osd.
 func TestSpecWithoutEffectIsNotOK(t *testing.T) {
 	w := newWorld(t)
-	w.must(w.c.Patch(t.Context(), w.cluster(), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"placement":{"osds":{}}}}`))))
+	w.must(w.client.Patch(t.Context(), w.cluster(), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"placement":{"osds":{}}}}`))))
 	w.settle()
 	w.why("cluster", "warning|CephCluster rook-ceph/rook-ceph: SettingsIgnored: *osds* => correct these fields*")
 }
@@ -207,7 +221,7 @@ func TestAllDevicesOfAHealthyNodeGiveNoWarning(t *testing.T) {
 	cl := w.cluster()
 	cl.Spec.Storage.DeviceFilter = ""
 	cl.Spec.Storage.UseAllDevices = new(true)
-	w.must(w.c.Update(t.Context(), cl))
+	w.must(w.client.Update(t.Context(), cl))
 	w.settle()
 	w.why("node/n1", "ok")
 
@@ -226,7 +240,9 @@ func TestSpareDiskIsNamedWhereItIsTheCure(t *testing.T) {
 	w := newWorld(t)
 	w.ceph.SetHealth("OSD_NEARFULL", "HEALTH_WARN", "1 nearfull osd(s)", "osd.1 is near full")
 	w.why("cluster", "warning|OSD_NEARFULL* => *add a disk*")
-	w.status("\nTip: +these disks look blank.*"+w.sim.Disks("n1")[2].Links[0]+" on node n1", "")
+
+	spare := w.sim.Disks("n1")[2] // sdd
+	w.statusMatches("\nTip: +these disks look blank.*" + spare.Links[0] + " on node n1")
 }
 
 func TestNewDiskIsNamedForItsDeadOSD(t *testing.T) {
@@ -237,9 +253,10 @@ func TestNewDiskIsNamedForItsDeadOSD(t *testing.T) {
 	w.why(fmt.Sprint("osd.", id), fmt.Sprintf("problem|CephCluster *: AwaitingRequest: *%s* => *osd replace %d --with %s`*", disk.Serial, id, disk.Links[0]))
 }
 
+// rescan asks the operator to scan the nodes' disks again, and lets it finish.
 func (w *world) rescan() {
 	cl := w.cluster()
 	metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.RescanAnnotation, cl.ResourceVersion)
-	w.must(w.c.Update(w.Context(), cl))
+	w.must(w.client.Update(w.Context(), cl))
 	w.settle()
 }

@@ -18,7 +18,7 @@ import (
 func (w *world) patchStatus(apiVersion, kind, name, status string) {
 	w.Helper()
 	obj := w.parse(`{apiVersion: ` + apiVersion + `, kind: ` + kind + `, metadata: {name: ` + name + `, namespace: rook-ceph}}`)[0]
-	w.must(w.c.Status().Patch(w.Context(), obj, client.RawPatch(types.MergePatchType, []byte(`{"status":`+status+`}`))))
+	w.must(w.client.Status().Patch(w.Context(), obj, client.RawPatch(types.MergePatchType, []byte(`{"status":`+status+`}`))))
 }
 
 // TestWhyNamesTheCauseOfCommonMistakes covers mistakes from public bug reports. The messages are those of a lab.
@@ -28,7 +28,8 @@ func TestWhyNamesTheCauseOfCommonMistakes(t *testing.T) {
   spec: {metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}}, gateway: {port: 80}}}`)
 	w.settle()
 
-	// The operator does not run from here on. In a real cluster, it ignores the next objects.
+	// The operator does not run from here on. In a real cluster, it would ignore the next objects: a claim whose class has the wrong
+	// provisioner, and two resources in the application's namespace.
 	w.create(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: buckets}, provisioner: rook-ceph-system.ceph.rook.io/bucket,
   parameters: {objectStoreName: s3, objectStoreNamespace: rook-ceph}}
 ---
@@ -49,7 +50,7 @@ func TestWhyNamesTheCauseOfCommonMistakes(t *testing.T) {
 		}
 	}
 
-	// A cluster that is degraded by its node daemons has their remedy.
+	// If a component such as nodeDaemons degrades the cluster, why gives that component's hint as the remedy.
 	const ready = `{"type":"Ready","status":"True","reason":"Degraded","observedGeneration":1}`
 	const noCRD = "spec.monitoring.enabled is set, but the ServiceMonitor CRD is not installed"
 	w.patchStatus("ceph.rook.io/v1", "CephCluster", "rook-ceph", `{"components":{"nodeDaemons":{"state":"Blocked","reason":"NoServiceMonitors",`+
@@ -63,13 +64,13 @@ func TestWhyNamesTheCauseOfCommonMistakes(t *testing.T) {
 			"debug 2027-01-02T06:23:11.376+0000 7ff19299d180  1 dedup background: shutdowndedup_bg shutdown waiting...\n")), nil
 	}
 	var gateways corev1.PodList
-	w.must(w.c.List(t.Context(), &gateways, client.MatchingLabels{"app": "rook-ceph-rgw"}))
+	w.must(w.client.List(t.Context(), &gateways, client.MatchingLabels{"app": "rook-ceph-rgw"}))
 	pod := &corev1.Pod{Spec: gateways.Items[0].Spec}
 	pod.Namespace = ns
 	pod.Name = "new-gateway"
 	pod.Labels = gateways.Items[0].Labels
 	pod.Spec.HostNetwork = true
-	w.must(w.c.Create(t.Context(), pod))
+	w.must(w.client.Create(t.Context(), pod))
 	w.patchStatus("v1", "Pod", pod.Name, `{"phase":"Running","containerStatuses":[{"name":"rgw","state":{"running":{}}}]}`)
 	w.patchStatus("apps/v1", "Deployment", "rook-ceph-rgw-s3-a", `{"replicas":2,"updatedReplicas":1,"readyReplicas":1}`)
 	w.patchStatus("ceph.rook.io/v1", "CephObjectStore", "s3",
@@ -77,7 +78,7 @@ func TestWhyNamesTheCauseOfCommonMistakes(t *testing.T) {
 	const portInUse = "|*: cannot start: port 80 is in use on node * => *spec.gateway.port*"
 	w.why("cephobjectstore/s3", "problem"+portInUse)
 
-	// A daemon without a pod is not hidden by another daemon's pod.
+	// mon b has no pod, because the pod was denied. why must name that as well as the gateway's failing pod.
 	const denied = `violates PodSecurity \"baseline:latest\": hostPath volumes (volumes \"rook-ceph-log\")`
 	w.patchStatus("apps/v1", "Deployment", "rook-ceph-mon-b", `{"replicas":0,"updatedReplicas":0,"readyReplicas":0,`+
 		`"conditions":[{"type":"ReplicaFailure","status":"True","message":"pods \"rook-ceph-mon-b-1\" is forbidden: `+denied+`"}]}`)

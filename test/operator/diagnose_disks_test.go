@@ -35,7 +35,8 @@ func (w *world) diskOf(id int) (string, *sim.Disk) {
 	return w.sim.DiskOfOSD(entry.UUID)
 }
 
-func (w *world) scrape(id int, smartctl string) {
+// addSMARTSample gives Ceph the output of smartctl for the disk of an OSD.
+func (w *world) addSMARTSample(id int, smartctl string) {
 	_, disk := w.diskOf(id)
 	w.ceph.ScrapeDevice("SIM_"+disk.Serial, w.run.Start, smartctl)
 }
@@ -50,7 +51,7 @@ func (w *world) startSMARTPeriod() {
 func (w *world) pollDisks(minutes int) (smartReads int) {
 	w.Helper()
 	env := w.run.Env
-	env.Hook = nil
+	env.Hook = nil // that of the last settle
 	for range minutes {
 		w.run.Start = w.run.Start.Add(time.Minute)
 		env.Clock = clocktesting.NewFakePassiveClock(w.run.Start)
@@ -76,8 +77,8 @@ func (w *world) pollDisks(minutes int) (smartReads int) {
 	return smartReads
 }
 
-// listed checks the output of "osd ls -o wide" against a pattern.
-func (w *world) listed(want string) {
+// expectOSDList checks the output of "osd ls -o wide" against a regular expression.
+func (w *world) expectOSDList(want string) {
 	w.Helper()
 	list, err := osdcmd.List(w.Context(), w.plugin, plugin.Target{Namespace: ns})
 	w.must(err)
@@ -89,32 +90,35 @@ func (w *world) listed(want string) {
 	}
 }
 
+// The disk of osd.0 passes SMART, that of osd.1 fails, and smartctl cannot read that of osd.2. The others have no sample.
 func TestDiskThatFailsSMARTIsNamed(t *testing.T) {
 	w := newWorld(t)
-	w.scrape(0, cephtest.SMARTPassed)
-	w.scrape(1, cephtest.SMARTFailed)
-	w.scrape(2, cephtest.SMARTError)
+	w.addSMARTSample(0, cephtest.SMARTPassed)
+	w.addSMARTSample(1, cephtest.SMARTFailed)
+	w.addSMARTSample(2, cephtest.SMARTError)
 	w.startSMARTPeriod()
 
-	unavailable := func(details map[string]cephv1.CephHealthMessage) {
+	setHealthChecks := func(details map[string]cephv1.CephHealthMessage) {
 		w.editStatus(func(s *cephv1.ClusterStatus) { s.CephStatus.Details = details })
 	}
-	unavailable(map[string]cephv1.CephHealthMessage{"PG_AVAILABILITY": {}})
+
+	setHealthChecks(map[string]cephv1.CephHealthMessage{"PG_AVAILABILITY": {}})
 	if reads := w.pollDisks(1); reads != 0 {
 		t.Errorf("%d reads of samples while PGs are inactive, want none", reads)
 	}
-	unavailable(nil)
+	setHealthChecks(nil)
 	if reads := w.pollDisks(10); reads != 6 {
 		t.Errorf("%d reads of samples, want one for each of the 6 disks", reads)
 	}
 
 	node, disk := w.diskOf(1)
 	problem := fmt.Sprintf("SMART failed; node %s, serial %s, slot %s", node, disk.Serial, disk.Slot)
-	w.listed(`\n0 .* SMART passed, 3% worn\n1 .* FAILING: SMART failed\n2 .* no SMART data\n3 .* no SMART data\n(?s:.*)\nFailing disk of osd.1: ` + problem + `\n$`)
+	w.expectOSDList(`\n0 .* SMART passed, 3% worn\n1 .* FAILING: SMART failed\n2 .* no SMART data\n3 .* no SMART data\n(?s:.*)\nFailing disk of osd.1: ` + problem + `\n$`)
 	for _, subject := range []string{"cluster", "osd.1", "node/" + node} {
 		w.why(subject, "warning|disk of osd.1: "+problem+" => kubectl castellan -n rook-ceph osd replace 1")
 	}
-	w.status("1 warning.\n\nCause: disk of osd.1", "")
+
+	w.statusMatches("1 warning.\n\nCause: disk of osd.1")
 	answer, err := why.Ask(t.Context(), w.plugin, plugin.Target{Namespace: ns}, "osd.2")
 	if err != nil || answer.Chain.Message != "up; no SMART data" {
 		t.Errorf("why osd.2 = %+v, %v, want it to say that there is no SMART data", answer.Chain, err)
@@ -128,11 +132,14 @@ func TestDiskThatFailsSMARTIsNamed(t *testing.T) {
 		w.ceph.Inject(cephtest.Fault{Prefix: prefix, Times: 1, Errno: syscall.EIO})
 		w.pollDisks(2)
 	}
+
 	if writes := w.store.Revision() - revision; writes > 0 {
 		t.Errorf("%d writes after a restart and failed reads, want none", writes)
 	}
 }
 
+// osd.1 and osd.2 crash on I/O errors, and osd.0 for another reason. A disk counts as failing until its crashes are archived or it
+// is replaced.
 func TestDiskWithIOErrorsIsNamedUntilItIsReplaced(t *testing.T) {
 	w := newWorld(t)
 	node, disk := w.diskOf(1)
@@ -141,11 +148,11 @@ func TestDiskWithIOErrorsIsNamedUntilItIsReplaced(t *testing.T) {
 	w.must(cephtest.PostIOError(t.Context(), w.ceph, "osd.1", "block", w.ceph.Now()))
 	w.must(cephtest.PostIOError(t.Context(), w.ceph, "osd.2", "block", w.ceph.Now()))
 	w.pollDisks(1)
-	w.listed(`\n0 .* no SMART data\n1 .* FAILING: 1 crash from an I/O error\n2 .* FAILING`)
+	w.expectOSDList(`\n0 .* no SMART data\n1 .* FAILING: 1 crash from an I/O error\n2 .* FAILING`)
 
 	w.must(status.New(w.ceph).ArchiveCrashes(t.Context(), "osd.2"))
 	w.pollDisks(1)
-	w.listed(`\n2 .* no SMART data\n`)
+	w.expectOSDList(`\n2 .* no SMART data\n`)
 
 	w.sim.Break("osd.1", true)
 	w.react()
@@ -154,19 +161,22 @@ func TestDiskWithIOErrorsIsNamedUntilItIsReplaced(t *testing.T) {
 
 	annotate := func(name, value string) {
 		var d appsv1.Deployment
-		w.must(w.c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "rook-ceph-osd-1"}, &d))
+		w.must(w.client.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "rook-ceph-osd-1"}, &d))
 		metav1.SetMetaDataAnnotation(&d.ObjectMeta, name, value)
-		w.must(w.c.Update(t.Context(), &d))
+		w.must(w.client.Update(t.Context(), &d))
 		w.settle()
 	}
+
+	// The replacement destroys osd.1, and its crash is no longer new.
 	annotate(names.ReplaceAnnotation, "yes-really-replace-osd-1")
 	w.pollDisks(1)
-	w.listed(`\n1 .* destroyed +no SMART data\n(?s:.*)osd.1 \(ReadyForSwap\)`)
+	w.expectOSDList(`\n1 .* destroyed +no SMART data\n(?s:.*)osd.1 \(ReadyForSwap\)`)
 	crashes, err := status.New(w.ceph).NewCrashes(t.Context())
 	if err != nil || len(crashes) != 1 || crashes[0].Daemon != "osd.0" {
 		t.Errorf("new crashes = %+v, %v, want only that of osd.0, because osd.1 is destroyed", crashes, err)
 	}
 
+	// The user swaps the disk.
 	w.sim.Break("osd.1", false)
 	w.sim.Pull(node, disk.Name)
 	annotate(names.ReplaceWithAnnotation, w.sim.AddDisk(node, disk.Name).Path)
@@ -177,7 +187,7 @@ func TestDiskWithIOErrorsIsNamedUntilItIsReplaced(t *testing.T) {
 	// A crash of the old disk is posted late.
 	w.must(cephtest.PostIOError(t.Context(), w.ceph, "osd.1", "block", crashed))
 	w.pollDisks(1)
-	w.listed(`\n1 .* up, in +no SMART data\n`)
+	w.expectOSDList(`\n1 .* up, in +no SMART data\n`)
 }
 
 func TestDiskHealthSendsNoCommandPerOSD(t *testing.T) {
@@ -185,6 +195,7 @@ func TestDiskHealthSendsNoCommandPerOSD(t *testing.T) {
 	for id := range 6 {
 		w.must(cephtest.PostIOError(t.Context(), w.ceph, fmt.Sprint("osd.", id), "block", w.ceph.Now()))
 	}
+
 	w.startSMARTPeriod()
 	w.pollDisks(7)
 

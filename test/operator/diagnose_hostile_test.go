@@ -32,6 +32,7 @@ func (w *world) checkRemedies(subjects ...string) {
 	}
 }
 
+// A tenant puts each hostile text into each field of its resources that why might quote. TEXT marks the place.
 func TestTenantObjectsWriteNoRemedy(t *testing.T) {
 	w := newWorld(t)
 	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephObjectStore, metadata: {name: s3, namespace: rook-ceph},
@@ -55,7 +56,7 @@ func TestTenantObjectsWriteNoRemedy(t *testing.T) {
 		}
 		for i, spec := range all {
 			for j, text := range hostileTexts {
-				name := string([]rune{'a' + rune(i), 'a' + rune(j)})
+				name := string([]rune{'a' + rune(i), 'a' + rune(j)}) // aa, ab and so on
 				w.create("{apiVersion: " + apiVersion + ", kind: " + kind + ", metadata: {namespace: shop, name: " + name + "}, " +
 					"spec: {" + strings.ReplaceAll(spec, "TEXT", `"`+text+`"`) + "}}")
 				subjects = append(subjects, kind+"/"+name)
@@ -74,13 +75,13 @@ func TestPodStatusWritesNoRemedy(t *testing.T) {
 
 	for _, text := range hostileTexts {
 		var pods corev1.PodList
-		w.must(w.c.List(t.Context(), &pods, client.MatchingLabels{"app": "rook-ceph-mgr"}))
+		w.must(w.client.List(t.Context(), &pods, client.MatchingLabels{"app": "rook-ceph-mgr"}))
 		pod := &pods.Items[0]
 		pod.Status.Conditions = nil
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
 			Name: "mgr", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: text, Message: text}},
 		}}
-		w.must(w.c.Status().Update(t.Context(), pod))
+		w.must(w.client.Status().Update(t.Context(), pod))
 		w.settle()
 
 		w.checkRemedies("cluster")
@@ -116,13 +117,13 @@ func TestNodeReportWritesNoRemedy(t *testing.T) {
 		}
 
 		var report corev1.ConfigMap
-		w.must(w.c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: spec.StatusMap("n1")}, &report))
+		w.must(w.client.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: spec.StatusMap("n1")}, &report))
 		for key, value := range map[string]any{"devices": devices, "swaps": swaps, "problems": []string{text}} {
 			encoded, err := json.Marshal(value)
 			w.must(err)
 			report.Data[key] = string(encoded)
 		}
-		w.must(w.c.Update(t.Context(), &report))
+		w.must(w.client.Update(t.Context(), &report))
 		w.settle()
 
 		w.checkRemedies("cluster", "node/n1")

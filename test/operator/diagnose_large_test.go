@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 
-// crowded lists 10,000 more OSDs, first, and counts the objects that it returns.
+// crowded is a client whose lists of OSD Deployments and pods begin with 10,000 made-up OSDs. It counts the objects that it returns.
 type crowded struct {
 	client.Client
 	returned int
@@ -33,6 +33,7 @@ func (c *crowded) List(ctx context.Context, list client.ObjectList, opts ...clie
 	if err != nil {
 		return err
 	}
+
 	var items []runtime.Object
 	opt := (&client.ListOptions{}).ApplyOptions(opts)
 	for id := 100; id < 10100 && opt.LabelSelector != nil; id++ {
@@ -47,7 +48,9 @@ func (c *crowded) List(ctx context.Context, list client.ObjectList, opts ...clie
 			items = append(items, &corev1.Pod{ObjectMeta: m, Status: corev1.PodStatus{Phase: corev1.PodSucceeded}})
 		}
 	}
-	if items = append(items, stored...); opt.Limit > 0 && len(items) > int(opt.Limit) {
+
+	items = append(items, stored...)
+	if opt.Limit > 0 && len(items) > int(opt.Limit) {
 		items = items[:opt.Limit]
 		list.SetContinue("more")
 	}
@@ -55,21 +58,25 @@ func (c *crowded) List(ctx context.Context, list client.ObjectList, opts ...clie
 	return meta.SetList(list, items)
 }
 
+// Among 10,000 OSDs, why must find the one that is down without listing them all.
 func TestWhyReadsFewOfManyOSDs(t *testing.T) {
+	const maxObjects = 1100
 	w := newWorld(t)
 	w.sim.Break("osd.1", true)
 	w.react()
 	cl := w.cluster()
 	cl.Status.Conditions = []cephv1.Condition{{Type: "Degraded", Status: corev1.ConditionTrue, Reason: "PodNotRunning"}}
-	w.must(w.c.Status().Update(t.Context(), cl))
+	w.must(w.client.Status().Update(t.Context(), cl))
+
 	for _, subject := range []string{"cluster", "pool/vms"} {
-		c := &crowded{Client: w.c}
+		c := &crowded{Client: w.client}
 		w.plugin.Client = c
 		answer, err := why.Ask(t.Context(), w.plugin, plugin.Target{Namespace: ns}, subject)
 		w.must(err)
 		var text strings.Builder
-		if w.must(answer.Render(&text)); !strings.Contains(text.String(), "Cause: osd.1 on node ") || c.returned > 1100 {
-			t.Errorf("why %s lists %d objects:\n%s", subject, c.returned, &text)
+		w.must(answer.Render(&text))
+		if !strings.Contains(text.String(), "Cause: osd.1 on node ") || c.returned > maxObjects {
+			t.Errorf("why %s lists %d objects, want at most %d, and osd.1 as the cause:\n%s", subject, c.returned, maxObjects, &text)
 		}
 	}
 }

@@ -42,6 +42,8 @@ func (w *world) holdSlowOSDMap() *atomic.Int64 {
 	return &dumps
 }
 
+// Where a dump of the OSD map is slow, the plugin uses the operator's latest copy. It states the copy's age only if the map has
+// changed since.
 func TestStatusAndWhyCauseNoDumpOfTheOSDMap(t *testing.T) {
 	w := newWorld(t)
 	dumps := w.holdSlowOSDMap()
@@ -54,7 +56,7 @@ func TestStatusAndWhyCauseNoDumpOfTheOSDMap(t *testing.T) {
 	}
 
 	w.health(why.OK)
-	w.status("", "OSD map")
+	w.statusMatchesButNot("", "OSD map")
 	if text := explain("pool/vms"); strings.Contains(text, "OSD map") {
 		t.Errorf("want no age of a current map:\n%s", text)
 	}
@@ -68,7 +70,7 @@ func TestStatusAndWhyCauseNoDumpOfTheOSDMap(t *testing.T) {
 	w.contains(explain("cephblockpool/vms"), "as of 1s ago")
 	w.contains(explain("osd.0"), "as of 1s ago")
 	w.contains(explain("pool/new"), "did not exist 1s ago")
-	w.status("Note: +OSD map: pools.* as of 1s ago", "")
+	w.statusMatches("Note: +OSD map: pools.* as of 1s ago")
 
 	if n := dumps.Load(); n != 0 {
 		t.Errorf("status and why caused %d dumps of the OSD map, want 0", n)

@@ -22,6 +22,7 @@ import (
 	statuscmd "github.com/castellan-storage/castellan/internal/plugin/status"
 )
 
+// "osd ls" combines what Ceph and Kubernetes know, and still lists an OSD if one of them has nothing to say.
 func TestListOSDs(t *testing.T) {
 	w := newWorld(t)
 	w.settle()
@@ -37,25 +38,28 @@ func TestListOSDs(t *testing.T) {
 			t.Errorf("want %q in:\n%s", want, &text)
 		}
 	}
+
 	expect(`ID +NODE +DISK +SERIAL +CLASS +USE +STATE +DISK HEALTH\n0 +n\d +/dev/\w+ +\w\S* +\w+ +\d+% of \S+ [GT]iB +up, in +no SMART data\n`)
 
 	_, err := w.ceph.Mon(t.Context(), ceph.Cmd("osd out", "ids", []string{"1"}))
 	w.must(err)
 	expect(`\n1 .* up, out `)
 
-	second := &appsv1.Deployment{}
-	second.Namespace = ns
-	second.Name = "rook-ceph-osd-2"
-	w.must(w.c.Delete(t.Context(), second))
+	// An OSD without its Deployment keeps its node and disk.
+	deployment := &appsv1.Deployment{}
+	deployment.Namespace = ns
+	deployment.Name = "rook-ceph-osd-2"
+	w.must(w.client.Delete(t.Context(), deployment))
 	expect(`\n2 +n\d +/dev/\w+ +SERIAL\d+ +\w+ .*, in `)
 
+	// Without Ceph, the state is unknown.
 	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {
 		return errors.New("forbidden")
 	}
 	expect(`(?s)\n0 +n\d +/dev/\w+ [^\n]* - +unknown .*Not read: connecting to the operator`)
 }
 
-// A node reports a new OSD's disk as it found the disk: blank and selected.
+// A node reports a new OSD's disk as it found the disk: blank and selected. status must show the OSD that is on it now.
 func TestStatusListsDevicesByCephsState(t *testing.T) {
 	w := newWorld(t)
 	w.settle()
@@ -83,15 +87,19 @@ func TestReplaceAsksBeforeItTakesAWorkingOSDOut(t *testing.T) {
 	var shown strings.Builder
 	w.plugin.Err = &shown
 	w.plugin.Out = io.Discard
+
+	const accepted = ""
+
+	// expect runs "osd replace". It must fail with the refusal and write no request, or, if refusal is accepted, write the request.
 	expect := func(id int, opt osdcmd.ReplaceOptions, refusal string) {
 		t.Helper()
 		err := osdcmd.Replace(t.Context(), w.plugin, plugin.Target{Namespace: ns}, []int{id}, opt)
 		w.contains(fmt.Sprint(err), cmp.Or(refusal, "<nil>"))
 
 		var d appsv1.Deployment
-		w.must(w.c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: spec.Name(id)}, &d))
-		if requested := d.Annotations[names.ReplaceAnnotation] != ""; requested != (refusal == "") {
-			t.Errorf("with %+v, osd.%d has a request: %t, want %t", opt, id, requested, refusal == "")
+		w.must(w.client.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: spec.Name(id)}, &d))
+		if requested := d.Annotations[names.ReplaceAnnotation] != ""; requested != (refusal == accepted) {
+			t.Errorf("with %+v, osd.%d has a request: %t, want %t", opt, id, requested, refusal == accepted)
 		}
 	}
 
@@ -105,13 +113,13 @@ func TestReplaceAsksBeforeItTakesAWorkingOSDOut(t *testing.T) {
 
 	w.plugin.Interactive = true
 	w.plugin.In = strings.NewReader("yes-really-replace-osd-0\n")
-	expect(0, osdcmd.ReplaceOptions{}, "")
+	expect(0, osdcmd.ReplaceOptions{}, accepted)
 	w.plugin.Interactive = false
 
 	// Naming the new disk takes nothing out, and an OSD that is down needs a confirmation only for a loss.
-	expect(0, osdcmd.ReplaceOptions{With: "/dev/disk/by-id/new"}, "")
+	expect(0, osdcmd.ReplaceOptions{With: "/dev/disk/by-id/new"}, accepted)
 	expect(1, osdcmd.ReplaceOptions{Consent: spec.AcceptLoss}, "is lost")
-	expect(1, osdcmd.ReplaceOptions{}, "")
+	expect(1, osdcmd.ReplaceOptions{}, accepted)
 
 	// An OSD may be working if Ceph cannot be asked.
 	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {

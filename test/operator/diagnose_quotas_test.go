@@ -39,6 +39,8 @@ func (w *world) answerWith(outputs map[string]string) {
 	}
 }
 
+// The CephFS volume of shop/data has a size of 300 MiB. The static PersistentVolume "static" of another namespace mounts the same
+// directory.
 func TestWhyChecksTheDirectoryOfASharedVolume(t *testing.T) {
 	w := newWorld(t)
 	w.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}
@@ -53,6 +55,7 @@ func TestWhyChecksTheDirectoryOfASharedVolume(t *testing.T) {
 		full   = `problem|size of PVC shop/data: is used up*300 MiB of 300 MiB => *kubectl -n shop patch pvc data *"storage":"600Mi"*`
 	)
 	for _, c := range []struct {
+		// change is a line for scene.change, and subject is what why is asked about.
 		name, change, subject string
 		used, groupQuota      int
 		want                  string
@@ -91,6 +94,7 @@ func TestWhyChecksTheDirectoryOfASharedVolume(t *testing.T) {
 	}
 }
 
+// Bucket b holds 1 MiB in 10 objects. The claim "photos" owns it, and the claim "guest" is granted access to it.
 func TestWhyChecksTheQuotasOfABucket(t *testing.T) {
 	w := newWorld(t)
 	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephObjectStore, metadata: {name: s3, namespace: rook-ceph},
@@ -115,14 +119,25 @@ func TestWhyChecksTheQuotasOfABucket(t *testing.T) {
 		full = `problem|size quota of bucket claim shop/photos: is used up* => *kubectl -n shop patch obc photos *"maxSize":"2Mi"*`
 	)
 	for _, c := range []struct{ claim, owner, userQuota, bucketQuota, want string }{
-		{"photos", "obc-photos", none, none, "ok"},
-		{"photos", "obc-photos", `{"enabled":true,"max_size":2097152,"max_objects":-1}`, none, "ok"},
-		{"photos", "obc-photos", `{"enabled":true,"max_size":1048576,"max_objects":-1}`, none, full},
-		{"guest", "obc-photos", `{"enabled":true,"max_size":1048576,"max_objects":-1}`, none, full},
-		{"photos", "alice", `{"enabled":true,"max_size":-1,"max_objects":10}`, none,
-			"problem|object quota of S3 user alice: *10 of 10 => *spec.quotas.maxObjects of CephObjectStoreUser alice"},
-		{"photos", "obc-photos", none, `{"enabled":true,"max_size":1100000,"max_objects":-1}`, "warning|size quota of bucket b: is nearly* => *bucketMaxSize*"},
-		{"photos", "obc-photos", "unreadable", none, "unknown"},
+		{claim: "photos", owner: "obc-photos", userQuota: none, bucketQuota: none, want: "ok"},
+		{claim: "photos", owner: "obc-photos", userQuota: `{"enabled":true,"max_size":2097152,"max_objects":-1}`, bucketQuota: none, want: "ok"},
+		{claim: "photos", owner: "obc-photos", userQuota: `{"enabled":true,"max_size":1048576,"max_objects":-1}`, bucketQuota: none, want: full},
+		{claim: "guest", owner: "obc-photos", userQuota: `{"enabled":true,"max_size":1048576,"max_objects":-1}`, bucketQuota: none, want: full},
+		{
+			claim:       "photos",
+			owner:       "alice",
+			userQuota:   `{"enabled":true,"max_size":-1,"max_objects":10}`,
+			bucketQuota: none,
+			want:        "problem|object quota of S3 user alice: *10 of 10 => *spec.quotas.maxObjects of CephObjectStoreUser alice",
+		},
+		{
+			claim:       "photos",
+			owner:       "obc-photos",
+			userQuota:   none,
+			bucketQuota: `{"enabled":true,"max_size":1100000,"max_objects":-1}`,
+			want:        "warning|size quota of bucket b: is nearly* => *bucketMaxSize*",
+		},
+		{claim: "photos", owner: "obc-photos", userQuota: "unreadable", bucketQuota: none, want: "unknown"},
 	} {
 		stats := fmt.Sprintf(`{"owner":%q,"bucket_quota":%s,"usage":{"rgw.main":{"size_actual":1048576,"num_objects":10}}}`, c.owner, c.bucketQuota)
 		w.answerWith(map[string]string{

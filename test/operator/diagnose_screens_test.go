@@ -26,7 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
-// The screen of a person in a hurry.
+// The output of status and why must fit a terminal of this size.
 const (
 	screenLines   = 30
 	screenColumns = 100
@@ -54,7 +54,7 @@ func situations() []situation {
 		of("host-without-osds", (*world).moveOSDsOffAHost),
 		of("nearly-full", (*world).fillOSD),
 		of("pool-deleted", (*world).deletePoolInUse),
-		of("cluster-deleted", func(w *world) { w.must(w.c.Delete(w.Context(), w.cluster())) }),
+		of("cluster-deleted", func(w *world) { w.must(w.client.Delete(w.Context(), w.cluster())) }),
 		of("typo-in-spec", func(w *world) { w.patch(w.cluster(), `{"spec":{"mgr":{"modules":[{"name":"typo","enabled":true}]}}}`) }),
 		of("upgrade-fails", (*world).upgradeToBrokenImage),
 		of("two-nodes-down", powerOff("n2"), powerOff("n3")),
@@ -63,7 +63,8 @@ func situations() []situation {
 	}
 }
 
-// newShop returns a world with two PVCs in its pool, whose pods report their containers as a kubelet does.
+// newShop returns a world with the PVCs shop/db and shop/uploads in its pool. The simulated pods report their containers as a
+// kubelet does.
 func newShop(t *testing.T) *world {
 	w := newWorld(t)
 	w.sim.Clock = func() time.Time { return w.run.Env.Clock.Now() }
@@ -79,7 +80,7 @@ func newShop(t *testing.T) *world {
 
 func (w *world) patch(obj client.Object, patch string) {
 	w.Helper()
-	w.must(w.c.Patch(w.Context(), obj, client.RawPatch(types.MergePatchType, []byte(patch))))
+	w.must(w.client.Patch(w.Context(), obj, client.RawPatch(types.MergePatchType, []byte(patch))))
 }
 
 func (w *world) annotateOSD(id int, key, value string) {
@@ -89,7 +90,8 @@ func (w *world) annotateOSD(id int, key, value string) {
 	w.patch(d, fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, key, value))
 }
 
-// requestReplacement first takes out the spare disk, which the operator could not tell from a new one.
+// requestReplacement asks for the replacement of osd.5. It first takes out the node's spare disk, which the operator could not tell
+// from a new one.
 func (w *world) requestReplacement() {
 	w.sim.Pull("n3", "sdd")
 	w.rescan()
@@ -130,7 +132,7 @@ func (w *world) fillOSD() {
 }
 
 func (w *world) failSMART() {
-	w.scrape(1, cephtest.SMARTFailed)
+	w.addSMARTSample(1, cephtest.SMARTFailed)
 	w.startSMARTPeriod()
 	w.pollDisks(10)
 }
@@ -138,7 +140,7 @@ func (w *world) failSMART() {
 const poolVMs = `{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: vms, namespace: rook-ceph}}`
 
 func (w *world) deletePoolInUse() {
-	w.must(w.c.Delete(w.Context(), w.parse(poolVMs)[0]))
+	w.must(w.client.Delete(w.Context(), w.parse(poolVMs)[0]))
 }
 
 // addVolume creates a bound PVC in the pool vms, with the names that ceph-csi would choose.
@@ -169,6 +171,7 @@ func (w *world) screens() (status, whyCluster string, answer why.Answer) {
 // internals matches what users do not know: UUIDs, the operator's components, and its reason codes.
 var internals = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-|component|condition|in phase|: ([A-Z][a-z]+){2,}: `)
 
+// checkScreen checks that a command's output fits the terminal, and has no internal names.
 func (w *world) checkScreen(command, screen string) {
 	w.Helper()
 	if lines := strings.Count(screen, "\n"); lines > screenLines {
@@ -179,6 +182,7 @@ func (w *world) checkScreen(command, screen string) {
 			w.Errorf("%s has a line of over %d columns: %s", command, screenColumns, line)
 		}
 	}
+
 	if found := internals.FindString(screen); found != "" {
 		w.Errorf("%s has %q, want the names that the user knows", command, found)
 	}
@@ -252,7 +256,8 @@ func TestWarningDoesNotHideThatAPoolIsBeingDeleted(t *testing.T) {
 	for _, subject := range []string{"cluster", "pool/vms", "pvc/db"} {
 		w.why(subject, deletion)
 	}
-	w.status("^.*\n\nCause: CephBlockPool rook-ceph/vms: is being deleted.*\nDo: .*restore-deleted", names.ConditionAutoscalerBlocked)
+
+	w.statusMatchesButNot("^.*\n\nCause: CephBlockPool rook-ceph/vms: is being deleted.*\nDo: .*restore-deleted", names.ConditionAutoscalerBlocked)
 
 	t.Log("it also comes before a warning of Ceph")
 	w.fillOSD()
@@ -268,6 +273,7 @@ func TestEachPoolWithOneCopyIsNamed(t *testing.T) {
 		w.create(fmt.Sprintf(`{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: %s, namespace: rook-ceph},
   spec: {replicated: {size: 2}}}`, name))
 	}
+
 	w.settle()
 	w.contains(w.answerAbout("cluster"), "rook-ceph/logs", "rook-ceph/scratch")
 
@@ -283,7 +289,7 @@ func (w *world) installRBDDriver() {
 {apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}`)
 	w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`,
 		`{"observedGeneration":1,"readyReplicas":1}`)
-	w.nodePlugin("rbd", "client", podReady)
+	w.createNodePlugin("rbd", "client", podReady)
 }
 
 func TestNewClusterIsNotReadyYet(t *testing.T) {
@@ -293,9 +299,10 @@ func TestNewClusterIsNotReadyYet(t *testing.T) {
 		s.Components[names.ComponentProvisioning] = cephv1.ComponentStatus{State: cephv1.ComponentWaiting, Reason: "Preparing", Message: "preparing n1"}
 	})
 
-	w.status("^CephCluster rook-ceph/rook-ceph is not ready yet.\n\nCause: new OSDs: .*preparing n1", "problem")
+	w.statusMatchesButNot("^CephCluster rook-ceph/rook-ceph is not ready yet.\n\nCause: new OSDs: .*preparing n1", "problem")
 }
 
+// The output of status in the README and in the quickstart must be that of the golden files.
 func TestPagesShowTheScreens(t *testing.T) {
 	for page, name := range map[string]string{"README.md": "node-down", "docs/getting-started/quickstart.md": "healthy"} {
 		screens := string(must(os.ReadFile(filepath.Join("testdata", "screens", name+".txt"))))

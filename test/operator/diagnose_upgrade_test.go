@@ -24,7 +24,8 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/operator"
 )
 
-func image(reference string) string {
+// specWithImage returns a patch of the spec that sets Ceph's image. reference is ":tag", "@digest" or both.
+func specWithImage(reference string) string {
 	return fmt.Sprintf(`{cephVersion: {image: "quay.io/ceph/ceph%s"}}`, reference)
 }
 
@@ -37,7 +38,7 @@ func (w *world) contains(text string, parts ...string) {
 	}
 }
 
-// firstLine cancels a watch once it has printed something.
+// firstLine is a writer that calls cancel at each write, so that a watch ends after its first line.
 type firstLine struct {
 	text   string
 	cancel func()
@@ -61,20 +62,24 @@ func (w *world) watch() string {
 	return out.text
 }
 
+// The plan names rgw_sigv4_insecure only if the cluster has a multisite zone, and only for the upgrade to 20.2.5.
 func TestPlanWarnsOfSignaturesBetweenZones(t *testing.T) {
 	w := worldOf(t, "18.2.7")
 	warns := func(tag string, want bool) {
 		t.Helper()
-		if _, _, text := w.plan("CephCluster", ns, image(tag)); strings.Contains(text, "rgw_sigv4_insecure") != want {
+		if _, _, text := w.plan("CephCluster", ns, specWithImage(tag)); strings.Contains(text, "rgw_sigv4_insecure") != want {
 			t.Errorf("the plan for %s should name rgw_sigv4_insecure: %t\n%s", tag, want, text)
 		}
 	}
+
 	warns(":v20.2.5", false)
 	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephObjectZone, metadata: {name: east, namespace: rook-ceph}, spec: {zoneGroup: eu}}`)
 	warns(":v20.2.5", true)
 	warns(":v19.2.5", false)
 }
 
+// A cluster with MDSs, a gateway and NFS is upgraded from 18.2.7 to 20.2.5. The plan, the status during the upgrade, and what really
+// happens must agree.
 func TestPlanAndStatusShowTheWholeUpgrade(t *testing.T) {
 	w := worldOf(t, "18.2.7")
 	w.create(`
@@ -90,32 +95,51 @@ spec: {metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}},
 ---
 {apiVersion: ceph.rook.io/v1, kind: CephNFS, metadata: {name: share, namespace: rook-ceph}, spec: {server: {active: 1}}}`)
 	cl := w.cluster()
-	cl.Spec.CrashCollector.Disable, cl.Spec.Mgr.Count = false, 2
-	w.must(w.c.Update(w.Context(), cl))
+	cl.Spec.CrashCollector.Disable = false
+	cl.Spec.Mgr.Count = 2
+	w.must(w.client.Update(w.Context(), cl))
 	w.settle()
 
-	obj, p, text := w.plan("CephCluster", ns, image(":v20.2.5"))
-	w.contains(text, "18.2.7 to 20.2.5 is allowed", "Health: passes with HEALTH_", "could stop now", "Point of no return: the restart of the last mon", "require-osd-release tentacle",
-		"rotate the daemons' keys", "1. mon: 3 in 3", "2. mgr: 2 in 2", "3. osd: 6 in 4", "4. mds of myfs: 4 in 4", "has one rank", "4. rgw of s3", "4. nfs of share",
-		"4. crashcollector: 3 in 2", "In all about")
+	obj, p, text := w.plan("CephCluster", ns, specWithImage(":v20.2.5"))
+	w.contains(
+		text,
+		"18.2.7 to 20.2.5 is allowed",
+		"Health: passes with HEALTH_",
+		"could stop now",
+		"Point of no return: the restart of the last mon",
+		"require-osd-release tentacle",
+		"rotate the daemons' keys",
+		"1. mon: 3 in 3",
+		"2. mgr: 2 in 2",
+		"3. osd: 6 in 4",
+		"4. mds of myfs: 4 in 4",
+		"has one rank",
+		"4. rgw of s3",
+		"4. nfs of share",
+		"4. crashcollector: 3 in 2",
+		"In all about",
+	)
 
 	// The status is read between all steps of the simulation.
-	var lines []string
-	var left []time.Duration
-	var reverts []bool
-	var during strings.Builder
+	var (
+		lines   []string        // what "status --watch" prints at each step
+		left    []time.Duration // the estimate of the remaining time at each step
+		reverts []bool          // after each upgraded mon, whether the plan allows going back to 18.2.7
+		during  strings.Builder // the whole status, once, while the OSDs restart
+	)
 	step := w.run.Step
 	w.plugin.Now = func() time.Time { return w.run.Env.Clock.Now() }
 	w.run.Step = func(ctx context.Context) (bool, error) {
 		v, err := statuscmd.Read(ctx, w.plugin, plugin.Target{Namespace: ns})
 		w.must(err)
 		line := w.watch()
-		if lines = append(lines, line); v.Upgrade != nil {
+		lines = append(lines, line)
+		if v.Upgrade != nil {
 			left = append(left, rollout.TimeLeft(v.Upgrade))
 			w.contains(line, "daemon(s) to go", rollout.About(left[len(left)-1])+" left")
 		}
 		if mons := v.Upgrade; len(mons) > 0 && mons[0].Type == "mon" && mons[0].Done > len(reverts) {
-			_, back, _ := w.plan("CephCluster", ns, image(":v18.2.7"))
+			_, back, _ := w.plan("CephCluster", ns, specWithImage(":v18.2.7"))
 			reverts = append(reverts, len(back.Refused) == 0)
 		}
 		if strings.Contains(line, "osd at 4 of 6") && during.Len() == 0 {
@@ -123,8 +147,11 @@ spec: {metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}},
 		}
 		return step(ctx)
 	}
-	want, got := planned(p).Batches, w.apply(obj).Batches
+
+	want := planned(p).Batches
+	got := w.apply(obj).Batches
 	w.Logf("%s\n%s", &during, strings.Join(slices.Compact(slices.Clone(lines)), ""))
+
 	// Which MDS is a standby first depends on the rank that Ceph stops.
 	slices.SortFunc(want["mds"], slices.Compare)
 	slices.SortFunc(got["mds"], slices.Compare)
@@ -139,10 +166,13 @@ spec: {metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}},
 	if running := slices.IndexFunc(lines, func(l string) bool { return l == "" }); running < 0 || strings.Join(lines[running:], "") != "" {
 		t.Errorf("the watch ends at step %d of %d, not exactly when the upgrade does", running, len(lines))
 	}
+
+	// The first estimate of the status is within 10 % of the plan's, and the last one is at most 20 % of it.
 	var stages []rollout.Stage
 	for _, r := range p.Restarts {
 		stages = append(stages, r.Stage)
 	}
+
 	if total := rollout.TimeLeft(stages); (left[0]-total).Abs() > total/10 || left[len(left)-1] > total/5 {
 		t.Errorf("the plan estimated %v, and the status %v", total, slices.Compact(left))
 	}
@@ -154,16 +184,20 @@ func TestWatchEndsWhenTheClusterIsGone(t *testing.T) {
 	w.must(err)
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: ns, Namespace: ns}}
 	w.must(store.Client().Create(t.Context(), cl))
+
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
+
+	// The cluster is deleted as soon as the watch has printed something.
 	out := &firstLine{cancel: func() { _ = store.Client().Delete(ctx, cl) }}
 	p := &plugin.Plugin{Client: store.Client(), Now: time.Now, Out: out, PollInterval: time.Millisecond}
 	if err := statuscmd.Watch(ctx, p, plugin.Target{Namespace: ns}); !apierrors.IsNotFound(err) || out.text == "" {
-		t.Errorf("the watch printed %q and returned %v", out.text, err)
+		t.Errorf("the watch printed %q and returned %v, want a line and then NotFound", out.text, err)
 	}
 }
 
-// A cluster on a release with defects runs as any other. Its OSD map has a bare inf.
+// Ceph 19.2.1 has known defects, and the JSON of its OSD map has an unquoted inf, which is invalid. status, plan and support-bundle
+// must work, and name the defects.
 func TestPluginOnSquid(t *testing.T) {
 	w := worldOf(t, "19.2.1")
 	const defect = "Ceph 19.2.1 loses the data of an S3 object"
@@ -177,10 +211,11 @@ func TestPluginOnSquid(t *testing.T) {
 	}
 
 	_, p, text := w.plan("CephCluster", ns, `{mgr: {count: 1}, annotations: {mgr: {edited: "true"}}}`)
-	if w.contains(text, defect); len(p.Refused)+len(p.Failed) > 0 {
+	w.contains(text, defect)
+	if len(p.Refused)+len(p.Failed) > 0 {
 		t.Errorf("an edit is not planned:\n%s", text)
 	}
-	_, _, text = w.plan("CephCluster", ns, image(":v20.2.5"))
+	_, _, text = w.plan("CephCluster", ns, specWithImage(":v20.2.5"))
 	w.contains(text, "19.2.1 to 20.2.5 is allowed")
 
 	summary, err := supportbundle.Write(t.Context(), w.plugin, w.cluster(), io.Discard, supportbundle.Options{})
@@ -190,6 +225,7 @@ func TestPluginOnSquid(t *testing.T) {
 	}
 }
 
+// The plan judges an upgrade from 18.2.7 by the image's tag, and says so if the tag has no version.
 func TestPlanChecksAnImage(t *testing.T) {
 	w := worldOf(t, "18.2.7")
 	const digest = "@sha256:2026aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -205,18 +241,19 @@ func TestPlanChecksAnImage(t *testing.T) {
 		":v19.2.3":          "Ceph 19.2.3 creates OSDs that can crash",
 		":v17":              "Ceph 17.2.x is older than",
 	} {
-		_, p, text := w.plan("CephCluster", ns, image(reference))
-		if w.contains(text, want); len(p.Refused) == 0 && len(p.Restarts) != 3 {
-			t.Errorf("%s restarts %v", reference, p.Restarts)
+		_, p, text := w.plan("CephCluster", ns, specWithImage(reference))
+		w.contains(text, want)
+		if len(p.Refused) == 0 && len(p.Restarts) != 3 {
+			t.Errorf("%s restarts %v, want three types of daemons unless it is refused", reference, p.Restarts)
 		}
 	}
 
-	// The OSDs' obstacle shows although it is not their turn.
+	// The plan already shows what would hold up the OSDs, although the mons and mgrs come first.
 	w.sim.Break("osd.5", true)
 	w.sim.Break("osd.4", true)
 	w.ceph.SetHealth("OSD_FULL", "HEALTH_ERR", "1 full osd(s)")
 	w.settle()
-	_, _, text := w.plan("CephCluster", ns, image(":v20.2.5"))
+	_, _, text := w.plan("CephCluster", ns, specWithImage(":v20.2.5"))
 	w.contains(text, "Health: UpgradeWaitsForHealth: the Ceph upgrade is blocked by OSD_FULL", `budget: see "held up now"`, "held up now: OSDNotOkToStop: cannot stop osd.0", "3. osd: 6 in")
 }
 
@@ -225,20 +262,21 @@ func TestPlanOfALargeUpgradeFitsAScreen(t *testing.T) {
 	for i := 0; i < osds.Left; i += 20 {
 		osds.Batches = append(osds.Batches, slices.Repeat([]string{"osd.1000"}, 20))
 	}
+
 	var out strings.Builder
 	w := &world{T: t}
 	w.must(plan.Result{Preview: remote.Preview{Restarts: []remote.Restart{osds}}}.Render(&out))
 	w.contains(out.String(), "3000 in 150 batch(es), about 7.0h")
 	for line := range strings.Lines(out.String()) {
 		if len(line) > 120 {
-			t.Errorf("too long: %s", line)
+			t.Errorf("want at most 120 columns: %s", line)
 		}
 	}
 }
 
 func TestDefectOfTheGatewaysIsANoteWhereS3IsUsed(t *testing.T) {
 	w := worldOf(t, "20.2.4")
-	w.status("No problem found", "defect")
+	w.statusMatchesButNot("No problem found", "defect")
 
 	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephObjectStore, metadata: {name: s3, namespace: rook-ceph},
   spec: {metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}}, gateway: {port: 80, instances: 1}}}`)
@@ -248,5 +286,6 @@ func TestDefectOfTheGatewaysIsANoteWhereS3IsUsed(t *testing.T) {
 	for _, subject := range []string{"cluster", "cephobjectstore/s3"} {
 		w.contains(w.answerAbout(subject), "No problem found", note, "use 20.2.5 or newer")
 	}
-	w.status(note, "19.2.7")
+
+	w.statusMatchesButNot(note, "19.2.7")
 }

@@ -69,12 +69,17 @@ func secretParameters(driver string) string {
 type scene struct {
 	*world
 	objects map[string][]byte
-	// events has the name of an object, the reason and the message of each warning, oldest first.
-	events [][3]string
+	// events are in the order of their creation.
+	events []sceneEvent
+	// macros holds the lines of each "let" paragraph, by its name.
 	macros map[string][]string
 }
 
-// change applies one line of testdata/volume-faults.txt.
+// sceneEvent is an Event about the scene's object of that name.
+type sceneEvent struct{ object, reason, message string }
+
+// change applies one line in the format that the head of testdata/volume-faults.txt explains. The usual line is "NAME {patch}",
+// which merges into the object of that name, or adds it.
 func (s *scene) change(line string) {
 	verb, rest, _ := strings.Cut(line, " ")
 	name, argument, _ := strings.Cut(rest, " ")
@@ -87,12 +92,12 @@ func (s *scene) change(line string) {
 		s.objects[argument] = s.objects[name]
 	case "warn":
 		reason, message, _ := strings.Cut(argument, " ")
-		s.events = append(s.events, [3]string{name, reason, message})
+		s.events = append(s.events, sceneEvent{object: name, reason: reason, message: message})
 	case "use":
 		for _, line := range s.macros[name] {
 			s.change(line)
 		}
-	default:
+	default: // the first word is the name of an object
 		patch, err := yaml.YAMLToJSON([]byte(strings.ReplaceAll(rest, "CEPHFS_SECRETS", secretParameters("cephfs"))))
 		s.must(err)
 		s.objects[verb], err = jsonpatch.MergePatch([]byte(cmp.Or(string(s.objects[verb]), "{}")), patch)
@@ -109,31 +114,33 @@ func (s *scene) play(ask func()) {
 		status, err := json.Marshal(map[string]any{"status": obj.Object["status"]})
 		s.must(err)
 		hasStatus := obj.Object["status"] != nil
-		s.must(s.c.Create(s.Context(), obj))
+		s.must(s.client.Create(s.Context(), obj))
 		if hasStatus {
-			s.must(s.c.Status().Patch(s.Context(), obj, client.RawPatch(types.MergePatchType, status)))
+			s.must(s.client.Status().Patch(s.Context(), obj, client.RawPatch(types.MergePatchType, status)))
 		}
 		if len(obj.GetFinalizers()) > 0 {
-			s.must(s.c.Delete(s.Context(), obj))
+			s.must(s.client.Delete(s.Context(), obj))
 		}
 		created[name] = obj
 	}
+
 	for name, manifest := range s.objects {
 		create(name, manifest)
 	}
+
 	for i, e := range s.events {
 		kind := "Warning"
-		if e[1] == "Provisioning" {
+		if e.reason == "Provisioning" {
 			kind = "Normal"
 		}
 		create(fmt.Sprint("event ", i), fmt.Appendf(nil, `{"apiVersion":"v1","kind":"Event","metadata":{"name":"e%d","namespace":"shop"},`+
-			`"involvedObject":{"uid":%q},"type":%q,"reason":%q,"message":%q}`, i, created[e[0]].GetUID(), kind, e[1], e[2]))
+			`"involvedObject":{"uid":%q},"type":%q,"reason":%q,"message":%q}`, i, created[e.object].GetUID(), kind, e.reason, e.message))
 	}
 
 	ask()
 	for _, obj := range created {
-		s.must(s.c.Patch(s.Context(), obj, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))))
-		s.must(client.IgnoreNotFound(s.c.Delete(s.Context(), obj)))
+		s.must(s.client.Patch(s.Context(), obj, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))))
+		s.must(client.IgnoreNotFound(s.client.Delete(s.Context(), obj)))
 	}
 }
 
@@ -173,6 +180,7 @@ func TestVolumeFaults(t *testing.T) {
 			continue
 		}
 
+		// A fault's paragraph has a title, the changes, and as its last line the question with the expected answer.
 		s := &scene{world: w, objects: map[string][]byte{}, macros: macros}
 		for name, manifest := range soundObjects {
 			s.change(name + " " + manifest)
@@ -182,10 +190,12 @@ func TestVolumeFaults(t *testing.T) {
 		}
 		s.play(func() { page.WriteString(w.askAbout(title, lines[len(lines)-1])) })
 	}
+
 	diagnoses.Generated(t, "states", page.String(), *update)
 }
 
-// A restore holds the PVCs by keeping the Secrets or the connection from the drivers. Neither must look like the user's fault.
+// A restore keeps new PVCs pending on purpose: it withholds the drivers' Secrets, or their connection to the cluster. why must name
+// the restore, and not blame the user for what is missing.
 func TestWhyNamesTheRestoreThatHoldsAPVC(t *testing.T) {
 	for name, withheld := range map[string][]string{
 		"without a backup": {"rook-csi-rbd-provisioner", "rook-csi-rbd-node"},
@@ -199,9 +209,9 @@ func TestWhyNamesTheRestoreThatHoldsAPVC(t *testing.T) {
 			}
 
 			hold := `{"metadata":{"annotations":{"castellan.ceph.io/restoring-volumes":"true"}}}`
-			w.must(w.c.Patch(w.Context(), secret("rook-ceph-mon"), client.RawPatch(types.MergePatchType, []byte(hold))))
+			w.must(w.client.Patch(w.Context(), secret("rook-ceph-mon"), client.RawPatch(types.MergePatchType, []byte(hold))))
 			for _, name := range withheld {
-				w.must(w.c.Delete(w.Context(), secret(name)))
+				w.must(w.client.Delete(w.Context(), secret(name)))
 			}
 			w.settle()
 
@@ -215,6 +225,7 @@ func TestWhyNamesTheRestoreThatHoldsAPVC(t *testing.T) {
 	}
 }
 
+// A mount fails with "invalid argument". why blames the kernel only if it is too old for the type of the CSI key.
 func TestWhyNamesAKernelWithoutTheKeyType(t *testing.T) {
 	w := newWorld(t)
 	w.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}`)
@@ -222,13 +233,17 @@ func TestWhyNamesAKernelWithoutTheKeyType(t *testing.T) {
 
 	const unexplained = "problem|Pod shop/web-1-a on node n1: * => try another node*"
 	for _, c := range []struct{ keyType, kernel, want string }{
-		{"aes256k", "6.12.48+deb13-amd64", "problem|kernel of node n1: Linux 6.12.48 cannot read* => set spec.security.cephx.csi.keyType*"},
-		{"aes256k", "7.0.1", unexplained},
-		{"aes", "6.1.0-40-amd64", unexplained},
+		{
+			keyType: "aes256k",
+			kernel:  "6.12.48+deb13-amd64",
+			want:    "problem|kernel of node n1: Linux 6.12.48 cannot read* => set spec.security.cephx.csi.keyType*",
+		},
+		{keyType: "aes256k", kernel: "7.0.1", want: unexplained},
+		{keyType: "aes", kernel: "6.1.0-40-amd64", want: unexplained},
 	} {
 		w.patchStatus("ceph.rook.io/v1", "CephCluster", "rook-ceph", `{"cephx":{"csi":{"keyType":"`+c.keyType+`"}}}`)
 		node := w.parse(`{apiVersion: v1, kind: Node, metadata: {name: n1}}`)[0]
-		w.must(w.c.Status().Patch(w.Context(), node, client.RawPatch(types.MergePatchType, []byte(`{"status":{"nodeInfo":{"kernelVersion":"`+c.kernel+`"}}}`))))
+		w.must(w.client.Status().Patch(w.Context(), node, client.RawPatch(types.MergePatchType, []byte(`{"status":{"nodeInfo":{"kernelVersion":"`+c.kernel+`"}}}`))))
 
 		s := &scene{world: w, objects: map[string][]byte{}}
 		for name, manifest := range soundObjects {
@@ -252,16 +267,16 @@ func (w *world) askAbout(title, line string) (row string) {
 		w.must(a.Render(&chain))
 
 		// What is wrong with an application does not make the cluster or a running Deployment unusable.
-		tolerates := a.State == why.Warning && (subject == "cluster" || strings.HasPrefix(subject, "deploy/"))
+		onlyWarns := a.State == why.Warning && (subject == "cluster" || strings.HasPrefix(subject, "deploy/"))
 		switch {
 		case state == "ok" && a.State == why.OK:
-		case string(a.State) != state && !tolerates, len(a.RootCauses) != 1:
+		case string(a.State) != state && !onlyWarns, len(a.RootCauses) != 1:
 			w.Errorf("%s: why %s must be %s, with one cause:\n%s", title, subject, state, &chain)
 		case !strings.Contains("Cause: "+a.RootCauses[0].Subject+": "+a.RootCauses[0].Message+"\nDo:    "+a.RootCauses[0].Remedy+"\n", text):
 			w.Errorf("%s: why %s must say %q:\n%s", title, subject, text, &chain)
 		case a.RootCauses[0].Remedy == "" || circularRemedy.MatchString(a.RootCauses[0].Remedy):
 			w.Errorf("%s: why %s must have a remedy that changes something:\n%s", title, subject, &chain)
-		case i == 0:
+		case i == 0: // the reference shows the answer for the first subject
 			cause := a.RootCauses[0]
 			message, _, _ := strings.Cut(cause.Message, "; the message is: ")
 			row = guide.Row(title, cause.Subject+": "+message, cause.Remedy)

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 
+// No OSD of a pool with one copy is ever safe to stop. The plan warns of the pause, and the upgrade still ends.
 func TestPoolOfSizeOneHoldsNoUpgrade(t *testing.T) {
 	w := worldOf(t, "20.2.3")
 	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: scratch, namespace: rook-ceph},
@@ -63,8 +64,8 @@ func (w *world) issueCertificate(left time.Duration) {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "s3-tls"}, Data: map[string][]byte{
 		"cert": slices.Concat(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encodedKey})),
 	}}
-	w.must(client.IgnoreNotFound(w.c.Delete(w.Context(), secret.DeepCopy())))
-	w.must(w.c.Create(w.Context(), secret))
+	w.must(client.IgnoreNotFound(w.client.Delete(w.Context(), secret.DeepCopy())))
+	w.must(w.client.Create(w.Context(), secret))
 	w.settle()
 }
 
@@ -84,9 +85,9 @@ func TestWhyNamesAnExpiringCertificate(t *testing.T) {
 		left time.Duration
 		want string
 	}{
-		{9 * day, "warning" + cause + "expires" + remedy},
-		{-day, "problem" + cause + "expired" + remedy},
-		{90 * day, string(why.OK)},
+		{left: 9 * day, want: "warning" + cause + "expires" + remedy},
+		{left: -day, want: "problem" + cause + "expired" + remedy},
+		{left: 90 * day, want: string(why.OK)},
 	} {
 		w.issueCertificate(step.left)
 
@@ -97,8 +98,8 @@ func TestWhyNamesAnExpiringCertificate(t *testing.T) {
 		}
 		w.why("cluster", strings.Replace(step.want, "problem", "warning", 1)) // its other storage works
 		if step.want != string(why.OK) {
-			w.status("certificate", "")
+			w.statusMatches("certificate")
 		}
-		w.must(w.c.Delete(t.Context(), w.parse(claim)[0]))
+		w.must(w.client.Delete(t.Context(), w.parse(claim)[0]))
 	}
 }

@@ -31,15 +31,22 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// world is a cluster with two OSDs and a spare disk on each of three nodes, and the pool "vms".
+// The fixture of the diagnose_* tests. The methods that check the plugin's answers are in diagnose_why_test.go.
+
+// world is a cluster with the pool "vms" and three nodes, n1 to n3. Each node has two OSDs, on sdb and sdc, and the spare disk sdd.
+// The operator runs only during settle.
 type world struct {
 	*testing.T
-	c       client.Client
-	store   *kittest.Store
-	ceph    *cephtest.Cluster
-	sim     *sim.World
-	run     *kittest.World
-	plugin  *plugin.Plugin
+	// client reads and writes store, the in-memory API server.
+	client client.Client
+	store  *kittest.Store
+	ceph   *cephtest.Cluster
+	// sim simulates the nodes, their disks and their kubelets.
+	sim *sim.World
+	// run is the operator. run.Start is the time at which the next settle begins.
+	run    *kittest.World
+	plugin *plugin.Plugin
+	// planner is the operator's end of "kubectl castellan plan".
 	planner *dryrun.Planner
 }
 
@@ -68,32 +75,37 @@ func (c withoutJobPods) List(ctx context.Context, list client.ObjectList, opts .
 
 func newWorld(t *testing.T) *world { return worldOf(t, "20.2.5") }
 
+// worldOf returns a settled world that runs the given Ceph version.
 func worldOf(t *testing.T, version string) *world {
 	store, err := kittest.NewStore(operator.Scheme(t))
 	w := &world{T: t, store: store, ceph: cephtest.New(t, cephtest.StrictReads(), cephtest.Release(version))}
 	w.must(err)
-	w.c = store.Client()
-	w.sim = sim.InMemory(t, w.c, ns, w.ceph, "n1", "n2", "n3")
+
+	w.client = store.Client()
+	w.sim = sim.InMemory(t, w.client, ns, w.ceph, "n1", "n2", "n3")
 	w.sim.Versions = map[string]string{"quay.io/ceph/ceph:v" + version: version, "quay.io/ceph/ceph:v20.2.5": "20.2.5", "example.org/ceph:v20.2.5": "20.2.5"}
 	for _, node := range []string{"n1", "n2", "n3"} {
 		for _, disk := range []string{"sdb", "sdc", "sdd"} {
 			w.sim.AddDisk(node, disk)
 		}
 	}
+
 	parts := operator.Parts{
-		Access: access.Reader{Live: w.c, Dial: func(_ string, cfg conn.Config) ceph.Commander {
+		Access: access.Reader{Live: w.client, Dial: func(_ string, cfg conn.Config) ceph.Commander {
 			return connection{rgwtest.Cluster{Cluster: w.ceph, T: t}, cfg.FSID}
 		}},
 		Operator: pods.Operator{Image: "castellan:test", Namespace: ns, Version: "test"}, Settings: operator.DefaultSettings, Gateways: w.sim,
 	}
-	w.run = &kittest.World{Env: kit.Env{Client: w.c, Live: w.c, Memos: &kit.Memos{}}, Drivers: parts.Drivers(), Time: store.Clock}
+	w.run = &kittest.World{Env: kit.Env{Client: w.client, Live: w.client, Memos: &kit.Memos{}}, Drivers: parts.Drivers(), Time: store.Clock}
 	w.run.TrustInputs = testlevel.Quick()
 	w.run.Step = func(ctx context.Context) (bool, error) {
 		defer w.ceph.Tick(20) // PGs that are still recovering would make a rollout split its batches
 		return w.sim.Step(ctx)
 	}
+
 	w.planner = &dryrun.Planner{Deps: parts.Deps(w.run.Env), Controllers: controller.Ceph}
-	w.plugin = plugintest.Connect(t, withoutJobPods{w.c}, "operators", remote.Server{Preview: w.planner.Preview, Ceph: func(context.Context, string) (ceph.Commander, error) { return w.ceph, nil }})
+	w.plugin = plugintest.Connect(t, withoutJobPods{w.client}, "operators", remote.Server{Preview: w.planner.Preview, Ceph: func(context.Context, string) (ceph.Commander, error) { return w.ceph, nil }})
+
 	w.create(`
 apiVersion: ceph.rook.io/v1
 kind: CephCluster
@@ -131,7 +143,7 @@ func (w *world) parse(manifests string) []*unstructured.Unstructured {
 func (w *world) create(manifests string) {
 	w.Helper()
 	for _, obj := range w.parse(manifests) {
-		w.must(w.c.Create(w.Context(), obj))
+		w.must(w.client.Create(w.Context(), obj))
 	}
 }
 
@@ -144,7 +156,8 @@ func (w *world) settle() {
 		Acts: []kittest.Act{{Name: "run", Do: func(context.Context, *kittest.World) error { return nil }}},
 	}, 0, kittest.Before)
 	w.must(err)
-	w.run.Start, w.planner.Deps.Env.Clock = w.run.Env.Clock.Now(), w.run.Env.Clock
+	w.run.Start = w.run.Env.Clock.Now()
+	w.planner.Deps.Env.Clock = w.run.Env.Clock
 }
 
 func (w *world) cluster() *cephv1.CephCluster {
@@ -160,6 +173,6 @@ func (w *world) readOnly(do func()) {
 	w.ceph.Reset()
 	do()
 	if w.store.Revision() != revision || w.ceph.Counters().Mutations > 0 {
-		w.Errorf("%d writes to Kubernetes and %d to Ceph", w.store.Revision()-revision, w.ceph.Counters().Mutations)
+		w.Errorf("%d writes to Kubernetes and %d to Ceph, want none", w.store.Revision()-revision, w.ceph.Counters().Mutations)
 	}
 }

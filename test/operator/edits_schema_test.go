@@ -25,8 +25,9 @@ import (
 type crdSchema struct {
 	kind       string
 	structural *structuralschema.Structural
-	openAPI    validation.SchemaValidator
-	rules      *cel.Validator
+	// openAPI checks types and formats, and rules checks the CEL rules.
+	openAPI validation.SchemaValidator
+	rules   *cel.Validator
 }
 
 func loadCRD(kind string) crdSchema {
@@ -41,7 +42,7 @@ func loadCRD(kind string) crdSchema {
 	}
 	openAPI, _, err := validation.NewSchemaValidator(&spec)
 	structural := must(structuralschema.NewStructural(&spec))
-	return crdSchema{kind, structural, must(openAPI, err), cel.NewValidator(structural, false, celconfig.PerCallLimit)}
+	return crdSchema{kind: kind, structural: structural, openAPI: must(openAPI, err), rules: cel.NewValidator(structural, false, celconfig.PerCallLimit)}
 }
 
 // validate judges an update as the API server does.
@@ -79,15 +80,15 @@ func (c crdSchema) fields(table editTable) (all []specField) {
 		case table.editsWhole(f.name):
 			all = append(all, f)
 		case s.Items != nil:
-			walk(specField{f.name + ".0", *s.Items, true})
+			walk(specField{name: f.name + ".0", schema: *s.Items, inCollection: true})
 		case s.AdditionalProperties != nil:
 			pattern, _ := findPattern(slices.Collect(maps.Keys(table.Keys)), f.name)
 			for _, key := range table.Keys[pattern] {
-				walk(specField{f.name + "." + key, *s.AdditionalProperties.Structural, true})
+				walk(specField{name: f.name + "." + key, schema: *s.AdditionalProperties.Structural, inCollection: true})
 			}
 		case len(s.Properties) > 0:
 			for _, key := range slices.Sorted(maps.Keys(s.Properties)) {
-				walk(specField{f.name + "." + key, s.Properties[key], false})
+				walk(specField{name: f.name + "." + key, schema: s.Properties[key]})
 			}
 		default:
 			all = append(all, f)
@@ -102,14 +103,14 @@ func (c crdSchema) fields(table editTable) (all []specField) {
 func (f specField) inside(value any) (all []specField) {
 	switch value := value.(type) {
 	case []any:
-		return specField{f.name + ".0", *f.schema.Items, true}.inside(value[0])
+		return specField{name: f.name + ".0", schema: *f.schema.Items, inCollection: true}.inside(value[0])
 	case map[string]any:
 		for _, key := range slices.Sorted(maps.Keys(value)) {
 			schema, isProperty := f.schema.Properties[key]
 			if !isProperty {
 				schema = *f.schema.AdditionalProperties.Structural
 			}
-			all = append(all, specField{f.name + "." + key, schema, true}.inside(value[key])...)
+			all = append(all, specField{name: f.name + "." + key, schema: schema, inCollection: true}.inside(value[key])...)
 		}
 		return all
 	}
@@ -139,6 +140,7 @@ func (f specField) words() []string {
 
 // change gives the field another value in obj, and returns that value.
 func (f specField) change(obj *unstructured.Unstructured, values map[string]any) (value any) {
+	// set follows the steps of the field's path, creates missing objects and lists on the way, and returns the changed parent.
 	var set func(parent any, steps []string) any
 	set = func(parent any, steps []string) any {
 		if len(steps) == 0 {
@@ -165,6 +167,8 @@ func (f specField) change(obj *unstructured.Unstructured, values map[string]any)
 	return value
 }
 
+// otherValue returns a new value for the field: the one in values if a pattern matches, else another member of its enum, else one
+// that suits its type.
 func (f specField) otherValue(current any, values map[string]any) any {
 	if pattern, found := findPattern(slices.Collect(maps.Keys(values)), f.name); found {
 		return values[pattern]

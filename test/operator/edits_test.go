@@ -41,11 +41,15 @@ type editTable struct {
 	Variants   []editVariant
 }
 
+// editVariant is another starting state than testdata/edits-cluster.yaml, for the fields that matter only there.
 type editVariant struct {
-	Kind   string
+	Kind string
+	// Fields are patterns for the fields that are edited in this state.
 	Fields []string
-	Spec   map[string]any
-	Fresh  bool
+	// Spec is a merge patch of the resource's spec.
+	Spec map[string]any
+	// Fresh creates a resource with that spec, instead of editing the running one.
+	Fresh bool
 }
 
 // Each field of the CRD is changed alone, on a copy of a running cluster. Then the operator must change
@@ -56,11 +60,12 @@ func TestEveryEditHasAnEffect(t *testing.T) {
 	if err := yaml.UnmarshalStrict(must(os.ReadFile("testdata/edits.yaml")), &table); err != nil {
 		t.Fatal(err)
 	}
+
 	running := newEditWorld(t, editVariant{})
 	var all []string
 	for _, kind := range []string{"CephCluster", "CephBlockPool", "CephFilesystem", "CephObjectStore"} {
 		crd := loadCRD(kind)
-		byVariant := map[int][]specField{}
+		byVariant := map[int][]specField{} // -1 is the cluster without a variant
 		for _, f := range crd.fields(table) {
 			all = append(all, f.name)
 			for _, leaf := range f.inside(f.otherValue(nil, table.Values)) {
@@ -86,14 +91,17 @@ func TestEveryEditHasAnEffect(t *testing.T) {
 			})
 		}
 	}
+
 	for _, pattern := range slices.Concat(slices.Collect(maps.Values(table.Exceptions))...) {
 		if !slices.ContainsFunc(all, func(name string) bool { return fieldMatches(pattern, name) }) {
 			t.Errorf("the exception %s matches no field", pattern)
 		}
 	}
+
 	t.Logf("%d fields", len(all))
 }
 
+// excepts reports whether the table lists a field as one whose edit need not have an effect.
 func (table editTable) excepts(f specField) bool {
 	_, found := findPattern(slices.Concat(slices.Collect(maps.Values(table.Exceptions))...), f.name)
 	return found
@@ -110,13 +118,14 @@ func (table editTable) variantOf(kind string, f specField) int {
 // editWorld is a running cluster with one resource of each kind.
 type editWorld struct {
 	t *testing.T
-	// kind is that of the edited resource. If it is set, only the controllers that it concerns run.
+	// kind is the kind of the edited resource. If it is set, only the controllers of that kind run.
 	kind     string
 	store    *kittest.Store
 	ceph     *cephtest.Cluster
 	sim      *sim.World
 	operator *kittest.Stepper
-	forking  sync.Mutex
+	// forking lets parallel subtests copy the same world.
+	forking sync.Mutex
 }
 
 func newEditWorld(t *testing.T, variant editVariant) *editWorld {
@@ -129,6 +138,7 @@ func newEditWorld(t *testing.T, variant editVariant) *editWorld {
 		w.sim.AddDisk(node, "sdb")
 		w.sim.AddDisk(node, "sdc")
 	}
+
 	for _, obj := range must(plan.Read(strings.NewReader(string(must(os.ReadFile("testdata/edits-cluster.yaml")))))) {
 		isCeph := strings.HasPrefix(obj.GetKind(), "Ceph")
 		if isCeph && variant.Kind == "CephCluster" && obj.GetKind() != variant.Kind {
@@ -142,6 +152,7 @@ func newEditWorld(t *testing.T, variant editVariant) *editWorld {
 		}
 		w.check(w.store.Client().Create(t.Context(), obj))
 	}
+
 	certificate, key, err := cert.GenerateSelfSignedCertKey("s3.example", nil, nil)
 	w.check(err)
 	w.check(w.store.Client().Create(t.Context(), &corev1.Secret{
@@ -149,6 +160,7 @@ func newEditWorld(t *testing.T, variant editVariant) *editWorld {
 		Type:       corev1.SecretTypeTLS,
 		Data:       map[string][]byte{corev1.TLSCertKey: certificate, corev1.TLSPrivateKeyKey: key},
 	}))
+
 	w.start(kittest.Epoch())
 	w.settle()
 	return w
@@ -161,11 +173,13 @@ func (w *editWorld) check(err error) {
 	}
 }
 
+// start starts an operator process at the given time.
 func (w *editWorld) start(now time.Time) {
 	c := w.store.Client()
 	dial := func(_ string, cfg conn.Config) ceph.Commander {
 		return connection{rgwtest.Cluster{Cluster: w.ceph, T: w.t}, cfg.FSID}
 	}
+
 	parts := operator.Parts{
 		Access:   access.Reader{Live: c, Dial: dial},
 		Operator: pods.Operator{Image: "castellan:test", Namespace: ns, Version: "test"},
@@ -184,9 +198,11 @@ func (w *editWorld) start(now time.Time) {
 			world.Drivers = append(world.Drivers, drivers[i])
 		}
 	}
+
 	w.operator = kittest.NewStepper(w.t.Context(), world, w.store, func(client.Object) bool { return false }, now, 0)
 }
 
+// fork returns an independent copy of the world, with a new operator process for one kind.
 func (w *editWorld) fork(t *testing.T, kind string) *editWorld {
 	w.forking.Lock()
 	defer w.forking.Unlock()
@@ -280,6 +296,7 @@ func (w *editWorld) effect(words []string) (change string) {
 	return ""
 }
 
+// messages returns the conditions of the edited resource, each as "type: message".
 func (w *editWorld) messages() (messages []string) {
 	conditions, _, _ := unstructured.NestedSlice(w.edited().Object, "status", "conditions")
 	for _, c := range conditions {
@@ -289,7 +306,8 @@ func (w *editWorld) messages() (messages []string) {
 	return messages
 }
 
-// effectOfNoEdit shows that an effect comes from the edit, and not from the new generation or process.
+// effectOfNoEdit gives the resource a new generation by adding a field that the operator does not know, and returns the effect.
+// There must be none: otherwise a later effect might come from the new generation or process, and not from the edit.
 func (w *editWorld) effectOfNoEdit() string {
 	w.check(w.store.Client().Update(w.t.Context(), withSpec(w.edited(), map[string]any{"unknown": true})))
 	return w.effect([]string{"spec"})
@@ -311,6 +329,7 @@ func (w *editWorld) checkEdits(crd crdSchema, fields []specField, table editTabl
 			}
 		})
 	}
+
 	w.fork(w.t, w.kind).checkEditsInside(crd, together, table)
 }
 
@@ -321,6 +340,7 @@ func (w *editWorld) checkEditsInside(crd crdSchema, fields []specField, table ed
 	for _, f := range fields {
 		leaves = append(leaves, slices.DeleteFunc(f.inside(f.change(obj, table.Values)), table.excepts)...)
 	}
+
 	if len(leaves) == 0 {
 		return
 	}
@@ -336,11 +356,14 @@ func (w *editWorld) checkEditsInside(crd crdSchema, fields []specField, table ed
 	}
 }
 
-// checkEdit reports whether the operator has changed something for the edit.
+// checkEdit edits one field, and fails the test if the edit is neither refused, applied nor named in a condition. It reports whether
+// the edit was applied.
 func (w *editWorld) checkEdit(crd crdSchema, f specField, values map[string]any) (applied bool) {
 	old := w.edited()
 	obj := old.DeepCopy()
 	value := f.change(obj, values)
+
+	// The new spec must be valid in itself. Only a rule that compares it with the old spec may refuse it.
 	if errs := crd.validate(w.t.Context(), obj, obj); len(errs) > 0 {
 		w.t.Fatalf("testdata/edits.yaml needs a valid value or a variant for this field: %v", errs)
 	}
@@ -351,6 +374,7 @@ func (w *editWorld) checkEdit(crd crdSchema, f specField, values map[string]any)
 
 	before := w.messages()
 	w.check(w.store.Client().Update(w.t.Context(), obj))
+
 	// The message about a pool's placement describes the rule, and names only the field that applies it.
 	effect := w.effect(append(f.words(), "enableCrushUpdates"))
 	if effect == "" {

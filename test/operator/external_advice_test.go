@@ -28,7 +28,7 @@ import (
 
 // consumerWorld is an external cluster with the restricted key. Its plugin is not told where the operator runs.
 func consumerWorld(t *testing.T) (*world, *externalFixture) {
-	f := imported(t)
+	f := importedFixture(t)
 	f.mayChange = true // the plugin sends more queries than the operator
 	f.Ceph.AddRBDPools("replicapool")
 	f.Ceph.Tick(20)
@@ -40,7 +40,7 @@ func consumerWorld(t *testing.T) (*world, *externalFixture) {
 	f.World.Drivers = operator.Parts{Access: r, Operator: r.Operator, Settings: r.Settings}.Drivers()
 	f.World.Env.Client = f.Client
 
-	w := &world{T: t, c: f.Client, store: f.Store, ceph: f.Ceph}
+	w := &world{T: t, client: f.Client, store: f.Store, ceph: f.Ceph}
 	w.plugin = plugintest.Connect(t, f.Client, "operators", remote.Server{Ceph: func(ctx context.Context, namespace string) (ceph.Commander, error) {
 		return r.ChangingProviders().Ceph(ctx, namespace, "namespace "+namespace)
 	}})
@@ -52,11 +52,13 @@ func consumerWorld(t *testing.T) (*world, *externalFixture) {
 	return w, f
 }
 
-func (w *world) importedClass(parameters string) {
+// createImportedClass creates the StorageClass "ceph", which uses the imported CSI key.
+func (w *world) createImportedClass(parameters string) {
 	w.create(fmt.Sprintf(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: ceph}, provisioner: rbd.csi.ceph.com, parameters: {
   clusterID: rook-ceph, %s, csi.storage.k8s.io/secret-name: %s, csi.storage.k8s.io/secret-namespace: rook-ceph}}`, parameters, rook.ImportedNodeSecret))
 }
 
+// The user of an external cluster cannot repair Ceph. No answer may have advice that only the provider can follow.
 func TestAdviceIsForAConsumer(t *testing.T) {
 	const askProvider = "provider's administrator"
 	for name, c := range map[string]struct {
@@ -74,7 +76,7 @@ func TestAdviceIsForAConsumer(t *testing.T) {
 			subject: "cluster", want: []string{"Secret rook-ceph-mon does not exist", "castellan external export"},
 		},
 		"mons that do not answer": {
-			fault:   func(_ *world, f *externalFixture) { f.play(f.cutOff(true)) },
+			fault:   func(_ *world, f *externalFixture) { f.play(f.cutOff()) },
 			subject: "cluster", want: []string{"10.0.0.1:3300", "let the operator's pod reach", askProvider},
 		},
 		"a full provider": {
@@ -99,23 +101,23 @@ func TestAdviceIsForAConsumer(t *testing.T) {
 			subject: "cluster", want: []string{"none is active", askProvider},
 		},
 		"a missing pool": {
-			fault:   func(w *world, _ *externalFixture) { w.importedClass("pool: gone") },
+			fault:   func(w *world, _ *externalFixture) { w.createImportedClass("pool: gone") },
 			subject: "sc/ceph", want: []string{"pool gone: does not exist", askProvider + " to create it"},
 		},
 		"a missing filesystem": {
-			fault:   func(w *world, _ *externalFixture) { w.importedClass("pool: replicapool, fsName: gone") },
+			fault:   func(w *world, _ *externalFixture) { w.createImportedClass("pool: replicapool, fsName: gone") },
 			subject: "sc/ceph", want: []string{"filesystem gone: does not exist", askProvider + " to create it"},
 		},
 		"a key that cannot be compared": {
-			fault:   func(w *world, _ *externalFixture) { w.importedClass("pool: replicapool") },
+			fault:   func(w *world, _ *externalFixture) { w.createImportedClass("pool: replicapool") },
 			subject: "sc/ceph", want: []string{"unknown  Secret rook-ceph/" + rook.ImportedNodeSecret, "kubectl castellan verify tries it"},
 		},
 		"a deleted namespace": {
 			fault: func(w *world, _ *externalFixture) {
 				namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns, Finalizers: []string{"example.org/contents"}}}
-				w.must(w.c.Create(w.Context(), namespace))
-				w.must(w.c.Delete(w.Context(), namespace))
-				w.must(w.c.Delete(w.Context(), cluster()))
+				w.must(w.client.Create(w.Context(), namespace))
+				w.must(w.client.Delete(w.Context(), namespace))
+				w.must(w.client.Delete(w.Context(), cluster()))
 			},
 			subject: "cluster", want: []string{"Namespace rook-ceph: is being deleted", "external-cluster.md#a-deleted-namespace"},
 		},
@@ -150,15 +152,17 @@ func TestPluginFindsTheOperatorOfAnExternalCluster(t *testing.T) {
 			t.Errorf("OperatorNamespaceOf = %q, %v; want %q", got, err, want)
 		}
 	}
+
 	finds("operators")
 
-	// The operator leaves its namespace there even before anything is imported.
+	// The operator writes its namespace into the provider's record, even before anything is imported.
 	record := &corev1.ConfigMap{ObjectMeta: objectMeta(access.ProviderRecord.Name())}
 	f.play(childtest.Together(childtest.Delete(monSecret()), childtest.Delete(record)))
 	finds("operators")
 
-	// Without that, a Deployment counts only in the usual namespace, because anyone can create one in their own.
-	w.must(w.c.Create(t.Context(), &appsv1.Deployment{ObjectMeta: objectMeta(plugin.OperatorName)}))
+	// For a namespace without that record, the plugin looks for the operator's Deployment. It looks only in rook-ceph, because
+	// anyone can create such a Deployment in a namespace of their own.
+	w.must(w.client.Create(t.Context(), &appsv1.Deployment{ObjectMeta: objectMeta(plugin.OperatorName)}))
 	if got, err := w.plugin.OperatorNamespaceOf(t.Context(), "unseen"); got != "rook-ceph" || err != nil {
 		t.Errorf("OperatorNamespaceOf = %q, %v; want rook-ceph", got, err)
 	}
@@ -172,9 +176,13 @@ func TestOSDCommandsRefuseAnExternalCluster(t *testing.T) {
 	}
 }
 
+// The provider replaces its mons over time, and the user applies the original import again, as a GitOps tool would. The operator
+// must keep the mons that it has learned since.
 func TestOldImportDoesNotReplaceMonsThatWork(t *testing.T) {
 	const exported = "a=10.0.0.1:3300"
-	f := imported(t)
+	f := importedFixture(t)
+
+	// replaceMons replaces each old mon with a new one. The new mon number N is named mN, and has the address 10.0.0.N.
 	replaceMons := func(old []string, first int) kittest.Act {
 		return childtest.Step("replace all mons", func(ctx context.Context, _ *childtest.Fixture) error {
 			for i, name := range old {
@@ -189,13 +197,29 @@ func TestOldImportDoesNotReplaceMonsThatWork(t *testing.T) {
 
 	// From here on, only an address in the monmap answers. Each step leaves one, as a provider that replaces its mons in turn does.
 	f.onlyMonmap = true
-	f.play(childtest.Create(cluster()), connected(),
-		replaceMons([]string{"a", "b"}, 4), replaceMons([]string{"c"}, 6), csiMons("10.0.0.4:3300,10.0.0.5:3300,10.0.0.6:3300"),
-		setMons(exported), connected(), csiMons("10.0.0.4:3300,10.0.0.5:3300,10.0.0.6:3300"),
-		replaceMons([]string{"m4", "m5"}, 7), childtest.Together(setMons(exported), replaceMons([]string{"m6"}, 9)),
-		connected(), csiMons("10.0.0.7:3300,10.0.0.8:3300,10.0.0.9:3300"),
+	f.play(
+		childtest.Create(cluster()),
+		connected(),
+		replaceMons([]string{"a", "b"}, 4),
+		replaceMons([]string{"c"}, 6),
+		csiMons("10.0.0.4:3300,10.0.0.5:3300,10.0.0.6:3300"),
+
+		// The old import returns.
+		setMons(exported),
+		connected(),
+		csiMons("10.0.0.4:3300,10.0.0.5:3300,10.0.0.6:3300"),
+
+		// The old import returns while the mons are being replaced again.
+		replaceMons([]string{"m4", "m5"}, 7),
+		childtest.Together(setMons(exported), replaceMons([]string{"m6"}, 9)),
+		connected(),
+		csiMons("10.0.0.7:3300,10.0.0.8:3300,10.0.0.9:3300"),
 
 		// A new import is still the way to find mons that have all moved at once.
-		replaceMons([]string{"m7", "m8", "m9"}, 21), childtest.Expect(cluster(), "Connected", access.ReasonNoProvider),
-		setMons("m21=10.0.0.21:3300"), connected(), csiMons("10.0.0.21:3300,10.0.0.22:3300,10.0.0.23:3300"))
+		replaceMons([]string{"m7", "m8", "m9"}, 21),
+		childtest.Expect(cluster(), "Connected", access.ReasonNoProvider),
+		setMons("m21=10.0.0.21:3300"),
+		connected(),
+		csiMons("10.0.0.21:3300,10.0.0.22:3300,10.0.0.23:3300"),
+	)
 }

@@ -26,12 +26,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
-func provider(t *testing.T) (*externalFixture, export.Options) {
+// providerFixture returns a provider with three RBD pools and a filesystem, and the options of an export for the consumer "east".
+func providerFixture(t *testing.T) (*externalFixture, export.Options) {
 	f := newExternalFixture(t)
 	f.Ceph.AddRBDPools("replicapool", "zone_a", "zone_b")
 	for _, name := range []string{"metadata", "data"} {
 		must(f.Ceph.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", name)))
 	}
+
 	must(0, fs.Create("myfs", "metadata", "data").Do(t.Context(), f.Ceph))
 	f.Ceph.BootMDS("a", "myfs")
 	f.Ceph.Tick(10)
@@ -46,6 +48,7 @@ func (f *externalFixture) export(o export.Options) (manifests, log string, err e
 	return out.String(), progress.String(), err
 }
 
+// mustExport returns the manifests of an export, which must succeed and log all words.
 func (f *externalFixture) mustExport(o export.Options, words ...string) string {
 	f.rook.T.Helper()
 	out, log, err := f.export(o)
@@ -55,6 +58,7 @@ func (f *externalFixture) mustExport(o export.Options, words ...string) string {
 	return out
 }
 
+// apply creates or patches the objects of an export, as kubectl apply does.
 func apply(manifests string) kittest.Act {
 	return childtest.Step("apply the export", func(ctx context.Context, f *childtest.Fixture) (err error) {
 		for _, text := range strings.Split(manifests, "---\n")[1:] {
@@ -69,43 +73,72 @@ func apply(manifests string) kittest.Act {
 }
 
 func TestExport(t *testing.T) {
-	f, o := provider(t)
-	o.TopologyPools, o.TopologyLabel, o.TopologyValues = []string{"zone_a", "zone_b"}, "zone", []string{"a", "b"}
-	dry, neighbor, next := o, o, o
-	dry.DryRun, neighbor.Consumer, neighbor.Generation, next.Generation = true, "east-2", 7, 2
+	f, o := providerFixture(t)
+	o.TopologyPools = []string{"zone_a", "zone_b"}
+	o.TopologyLabel = "zone"
+	o.TopologyValues = []string{"a", "b"}
+
+	dry := o
+	dry.DryRun = true
 	if out := f.mustExport(dry, "client.csi-rbd-node-east.1", "pool=replicapool namespace=team", "path=/volumes/team"); out != "" || f.Ceph.Counters().Mutations > 0 {
 		t.Fatalf("a dry run has printed %q and sent %v", out, f.Ceph.Commands())
 	}
+
+	// A second export changes nothing, even after one for a consumer whose name begins with the same word.
 	first := f.mustExport(o, "initializing pool", "creating RADOS namespace", "creating subvolume group")
+	neighbor := o
+	neighbor.Consumer = "east-2"
+	neighbor.Generation = 7
 	f.mustExport(neighbor)
-	if f.Ceph.Reset(); f.mustExport(o, "no change") != first || f.Ceph.Counters().Mutations > 0 {
+	f.Ceph.Reset()
+	if f.mustExport(o, "no change") != first || f.Ceph.Counters().Mutations > 0 {
 		t.Error("the second export differs, or has changed Ceph")
 	}
+
+	// The consumer connects with the exported manifests.
 	class := func(name string) *storagev1.StorageClass {
 		return &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	}
-	f.play(apply(first), contains(monList(), "10.0.0.1", "10.0.0.2", "10.0.0.3"), childtest.Create(cluster()), connected(), contains(cluster(), "!ImportMissing"),
-		contains(class("ceph-rbd-team"), radosNamespace.ClusterID(), "ms_mode"), contains(profile(radosNamespace.ClusterID())),
-		contains(class("cephfs-team"), group.ClusterID()), contains(profile(group.ClusterID())),
+
+	f.play(
+		apply(first),
+		contains(monEndpoints(), "10.0.0.1", "10.0.0.2", "10.0.0.3"),
+		childtest.Create(cluster()),
+		connected(),
+		contains(cluster(), "!ImportMissing"),
+		contains(class("ceph-rbd-team"), radosNamespace.ClusterID(), "ms_mode"),
+		contains(clientProfile(radosNamespace.ClusterID())),
+		contains(class("cephfs-team"), group.ClusterID()),
+		contains(clientProfile(group.ClusterID())),
 		childtest.Verify(class("ceph-rbd-topology"), func(c *storagev1.StorageClass) error {
 			return json.Unmarshal([]byte(c.Parameters["topologyConstrainedPools"]), new([]any))
-		}))
+		}),
+	)
+
+	// The next generation of keys replaces the first, which can then be revoked.
+	next := o
+	next.Generation = 2
 	rotated := f.mustExport(next, "revoke these", "client.healthchecker-east.1")
 	if f.mustExport(o) != rotated {
 		t.Error("the newest generation is not the default")
 	}
 	node := &corev1.Secret{ObjectMeta: objectMeta("rook-csi-rbd-node")}
-	f.play(childtest.Together(apply(rotated), childtest.ByHand(auth.Remove("client.healthchecker-east.1"))), connected(),
-		contains(node, base64.StdEncoding.EncodeToString([]byte(f.Ceph.Key("client.csi-rbd-node-east.2")))))
+	f.play(
+		childtest.Together(apply(rotated), childtest.ByHand(auth.Remove("client.healthchecker-east.1"))),
+		connected(),
+		contains(node, base64.StdEncoding.EncodeToString([]byte(f.Ceph.Key("client.csi-rbd-node-east.2")))),
+	)
 }
 
+// The reply to each command of an export is lost in turn. The failed export prints no manifests, and the next one completes it.
 func TestExportResumes(t *testing.T) {
 	for skip := 0; ; skip++ {
-		f, o := provider(t)
+		f, o := providerFixture(t)
 		remove := f.Ceph.Inject(cephtest.Fault{Skip: skip, Times: 1, ReplyLost: true})
 		out, _, err := f.export(o)
-		if remove(); err == nil && skip > 0 {
-			return
+		remove()
+		if err == nil && skip > 0 {
+			return // the export has fewer commands than were skipped
 		}
 		if out != "" || f.mustExport(o) != f.mustExport(o, "no change") {
 			t.Fatalf("after losing reply %d: partial output, or no convergence", skip)
@@ -113,8 +146,9 @@ func TestExportResumes(t *testing.T) {
 	}
 }
 
+// Each case overrides some options, and has a part of the error. A refused export prints and changes nothing.
 func TestExportRefuses(t *testing.T) {
-	f, good := provider(t)
+	f, good := providerFixture(t)
 	f.mustExport(good)
 	f.Ceph.Reset()
 	for fields, want := range map[string]string{
@@ -138,6 +172,9 @@ func TestExportRefuses(t *testing.T) {
 			t.Errorf("%s: got %v after %d changes, want %q", fields, err, f.Ceph.Counters().Mutations, want)
 		}
 	}
-	good.Pools, good.UpdateCaps = []string{"replicapool", "zone_a"}, true
+
+	// With --update-caps, the existing users get the further pool.
+	good.Pools = []string{"replicapool", "zone_a"}
+	good.UpdateCaps = true
 	f.mustExport(good, "setting the caps of client.csi-rbd-node-east.1")
 }

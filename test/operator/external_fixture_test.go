@@ -31,19 +31,25 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
+// The fixture of the external_* tests. The provider is the Ceph cluster that someone else runs, and the consumer is the Kubernetes
+// cluster that uses it. The import is the Secret and the ConfigMap with the provider's key and mons. Most helpers return a
+// kittest.Act, a step for play.
+
 // externalFixture is an empty namespace next to a provider.
 type externalFixture struct {
 	*childtest.Fixture
 	rook *rook.Builder
 	// mayChange allows the operator to change the provider and to run pods.
 	mayChange bool
-	// unreachable makes no mon answer. With onlyMonmap, an address answers only while the monmap has it.
-	unreachable, onlyMonmap bool
+	// unreachable makes no mon answer.
+	unreachable bool
+	// onlyMonmap makes an address answer only while the monmap has it. Otherwise, every address in 10.0.0.0/24 answers.
+	onlyMonmap bool
 }
 
 func objectMeta(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: ns, Name: name} }
 func monSecret() *corev1.Secret                { return &corev1.Secret{ObjectMeta: objectMeta(identity.Secret)} }
-func monList() *corev1.ConfigMap {
+func monEndpoints() *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: objectMeta(endpoints.ConfigMap)}
 }
 
@@ -53,10 +59,14 @@ func cluster() *cephv1.CephCluster {
 
 func newExternalFixture(t testing.TB) *externalFixture {
 	f := &externalFixture{Fixture: childtest.New(t)}
-	for _, obj := range []kit.Object{childtest.Cluster(), monSecret(), monList()} {
+
+	// childtest.New has created a managed cluster, which these tests do not want.
+	for _, obj := range []kit.Object{childtest.Cluster(), monSecret(), monEndpoints()} {
 		must(0, f.Client.Delete(t.Context(), obj))
 	}
+
 	f.rook = &rook.Builder{T: t, Client: f.Client, Sim: sim.InMemory(t, f.Client, ns, f.Ceph, "node1"), Ceph: f.Ceph, Cluster: cluster(), Manager: "rook"}
+
 	r := f.Reader()
 	r.Dial = f.dial
 	f.World.Env.Client = operator.AsCached(f.Client, operator.Cache(t, ns))
@@ -70,6 +80,7 @@ func newExternalFixture(t testing.TB) *externalFixture {
 	return f
 }
 
+// workload matches the effects that start a pod.
 var workload = regexp.MustCompile(`^(creating|applying) (Pod|Job|CronJob|Deployment|DaemonSet)`)
 
 // dial checks addresses, key and fsid as package conn does.
@@ -100,6 +111,7 @@ func (f *externalFixture) dial(_ string, cfg conn.Config) ceph.Commander {
 	})
 }
 
+// answers reports whether a mon answers at one of the addresses in monHost.
 func (f *externalFixture) answers(monHost string) bool {
 	if !f.onlyMonmap {
 		return !f.unreachable && strings.Contains(monHost, "10.0.0.")
@@ -108,16 +120,20 @@ func (f *externalFixture) answers(monHost string) bool {
 	return slices.ContainsFunc(monmap.Mons, func(m mon.Mon) bool { return strings.Contains(monHost, m.PublicAddrs.Of("v2")) })
 }
 
-func (f *externalFixture) cutOff(unreachable bool) kittest.Act {
+func (f *externalFixture) cutOff() kittest.Act    { return f.setUnreachable(true) }
+func (f *externalFixture) reconnect() kittest.Act { return f.setUnreachable(false) }
+
+func (f *externalFixture) setUnreachable(unreachable bool) kittest.Act {
 	return childtest.Step(fmt.Sprint("the provider is cut off: ", unreachable), func(context.Context, *childtest.Fixture) error {
 		f.unreachable = unreachable
 		return nil
 	})
 }
 
-// settle spans a poll.
+// settle is long enough for the operator to poll the provider once.
 const settle = 31 * time.Second
 
+// play runs the acts in order, and lets the operator settle after each change.
 func (f *externalFixture) play(acts ...kittest.Act) {
 	f.rook.T.Helper()
 	s := kittest.Scenario{World: func(testing.TB) *kittest.World { return f.World }, Acts: acts, Settle: settle}
@@ -126,7 +142,7 @@ func (f *externalFixture) play(acts ...kittest.Act) {
 	}
 }
 
-// contains verifies that the JSON of the stored object has all words, and none that begins with "!".
+// contains verifies that obj exists, and that its JSON, without quotes, has all words. A word that begins with "!" must be absent.
 func contains(obj kit.Object, words ...string) kittest.Act {
 	return childtest.Verify(obj, func(obj kit.Object) error { return hasWords(obj, words...) })
 }
@@ -151,12 +167,14 @@ func connected() kittest.Act {
 	})
 }
 
+// csiMons verifies that the CSI drivers get exactly these mons.
 func csiMons(list string) kittest.Act {
 	return contains(&csiv1.CephConnection{ObjectMeta: objectMeta(ns)}, "monitors:["+list+"]")
 }
 
 const allMons = "10.0.0.1:3300,10.0.0.2:3300,10.0.0.3:3300"
 
+// setSecret sets keys of the imported Secret. pairs are a key, its value, the next key, and so on.
 func setSecret(pairs ...string) kittest.Act {
 	return childtest.Edit(monSecret(), func(s *corev1.Secret) {
 		for pair := range slices.Chunk(pairs, 2) {
@@ -165,14 +183,17 @@ func setSecret(pairs ...string) kittest.Act {
 	})
 }
 
+// setMons replaces the imported list of mons, as in "a=10.0.0.1:3300".
 func setMons(list string) kittest.Act {
-	return childtest.Edit(monList(), func(cm *corev1.ConfigMap) { cm.Data["data"] = list })
+	return childtest.Edit(monEndpoints(), func(cm *corev1.ConfigMap) { cm.Data["data"] = list })
 }
 
-func respec(fields string) kittest.Act {
+// editSpec sets fields of the CephCluster's spec, which are given as YAML without the outer braces.
+func editSpec(fields string) kittest.Act {
 	return childtest.Edit(cluster(), func(cl *cephv1.CephCluster) { must(0, yaml.UnmarshalStrict([]byte("{"+fields+"}"), &cl.Spec)) })
 }
 
+// importAdmin replaces the restricted key of the import with the provider's admin key.
 func (f *externalFixture) importAdmin() kittest.Act {
 	return setSecret("ceph-username", identity.AdminUser, "ceph-secret", f.Ceph.Key(identity.AdminUser))
 }

@@ -19,6 +19,7 @@ import (
 // importGraph holds the imports between the packages of internal/, without those of tests. The plugin's
 // main package is named "plugin/main".
 type importGraph struct {
+	// imports is keyed by the path below internal/.
 	imports map[string][]string
 	// controllers are the packages with a Teardown method.
 	controllers map[string]bool
@@ -26,7 +27,8 @@ type importGraph struct {
 
 func readImports(t *testing.T) importGraph {
 	t.Helper()
-	root, g := os.DirFS("../.."), importGraph{map[string][]string{}, map[string]bool{}}
+	root := os.DirFS("../..")
+	g := importGraph{imports: map[string][]string{}, controllers: map[string]bool{}}
 	read := func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 			return err
@@ -35,6 +37,7 @@ func readImports(t *testing.T) importGraph {
 		if err != nil {
 			return err
 		}
+
 		pkg, internal := strings.CutPrefix(path.Dir(name), "internal/")
 		if !internal {
 			pkg = "plugin/main"
@@ -46,6 +49,7 @@ func readImports(t *testing.T) importGraph {
 			}
 		}
 		g.imports[pkg] = list
+
 		for _, d := range file.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && f.Recv != nil && f.Name.Name == "Teardown" {
 				g.controllers[pkg] = within(pkg, "controller")
@@ -53,6 +57,7 @@ func readImports(t *testing.T) importGraph {
 		}
 		return nil
 	}
+
 	err := errors.Join(fs.WalkDir(root, "internal", read), fs.WalkDir(root, "cmd/kubectl-castellan", read))
 	if err != nil || !g.controllers["controller/mon"] {
 		t.Fatalf("found the controllers %v: %v", g.controllers, err)
@@ -60,6 +65,7 @@ func readImports(t *testing.T) importGraph {
 	return g
 }
 
+// within reports whether a package is the folder, or below it.
 func within(pkg, folder string) bool { return strings.HasPrefix(pkg+"/", folder+"/") }
 
 // route returns a chain of imports from one node to another, or nil.
@@ -86,9 +92,12 @@ func TestImportsPointDownwards(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^  (\w+)/`).FindAllStringSubmatch(codeMap, -1) {
 		order = append(order, m[1])
 	}
+
+	// level is the position of a package's folder in the code map, from the top, or -1.
 	level := func(pkg string) int {
 		return slices.IndexFunc(order, func(folder string) bool { return within(pkg, folder) })
 	}
+
 	g := readImports(t)
 	for from, list := range g.imports {
 		if level(from) < 0 {
@@ -112,7 +121,8 @@ func TestNoCyclesBetweenFolders(t *testing.T) {
 	edges := map[string][]string{}
 	for from, list := range readImports(t).imports {
 		for _, to := range list {
-			a, b := strings.Split(from, "/"), strings.Split(to, "/")
+			a := strings.Split(from, "/")
+			b := strings.Split(to, "/")
 			for i := range min(len(a), len(b)) {
 				if a[i] != b[i] {
 					folder := path.Join(a[:i+1]...)
@@ -122,6 +132,7 @@ func TestNoCyclesBetweenFolders(t *testing.T) {
 			}
 		}
 	}
+
 	for _, folder := range slices.Sorted(maps.Keys(edges)) {
 		if cycle := route(edges, folder, folder, map[string]bool{}); cycle != nil {
 			t.Errorf("these folders import each other: %s", strings.Join(cycle, ", "))
@@ -139,7 +150,9 @@ func TestPluginIsPortable(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("listing the plugin's files: %v", err)
 	}
-	system, portable := regexp.MustCompile(`\b(syscall|unix)\.[A-Z]\w*`), regexp.MustCompile(`^syscall\.(E[A-Z]+|Errno|SIG(TERM|HUP|PIPE))$`)
+
+	system := regexp.MustCompile(`\b(syscall|unix)\.[A-Z]\w*`)
+	portable := regexp.MustCompile(`^syscall\.(E[A-Z]+|Errno|SIG(TERM|HUP|PIPE))$`)
 	for file := range strings.Lines(string(files)) {
 		source, err := os.ReadFile(strings.TrimSpace(file))
 		if err != nil {

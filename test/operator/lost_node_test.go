@@ -32,7 +32,7 @@ func (r *clusterRig) podsOf(t names.DaemonType) []corev1.Pod {
 	return list.Items
 }
 
-// allRun waits until a type has Deployments, each with a ready pod, and no pod on the node except.
+// allRun waits until a type of daemon has Deployments, each with a ready pod. If except is not "", no pod may be on that node.
 func (r *clusterRig) allRun(t names.DaemonType, except string, limit time.Duration) {
 	r.T.Helper()
 	r.Eventually(limit, "the daemons of type "+string(t), func() error {
@@ -63,33 +63,34 @@ func (r *clusterRig) lose(node string) {
 	r.must(r.Sim.EvictFromDeadNodes(r.T.Context()))
 }
 
-// The old pod must go too: it would hold up the next update for ever.
+// Each daemon that is not tied to a node must move when its node loses power. The old pod must go too: it would hold up the next
+// update for ever.
 func TestDaemonsLeaveALostNode(t *testing.T) {
-	in := metav1.ObjectMeta{Namespace: "rook-ceph", Name: "my"}
+	named := metav1.ObjectMeta{Namespace: "rook-ceph", Name: "my"}
 	pool := cephv1.PoolSpec{Replicated: cephv1.ReplicatedSpec{Size: 3}}
-	fs := &cephv1.CephFilesystem{ObjectMeta: in}
+	fs := &cephv1.CephFilesystem{ObjectMeta: named}
 	fs.Spec.MetadataPool.Replicated.Size = 3
 	fs.Spec.MetadataServer.ActiveCount = 1
 	fs.Spec.DataPools = []cephv1.NamedPoolSpec{{PoolSpec: pool}}
-	store := &cephv1.CephObjectStore{ObjectMeta: in}
+	store := &cephv1.CephObjectStore{ObjectMeta: named}
 	store.Spec.MetadataPool = pool
 	store.Spec.DataPool = pool
 	store.Spec.Gateway.Port = 80
-	block := &cephv1.CephBlockPool{ObjectMeta: in}
+	block := &cephv1.CephBlockPool{ObjectMeta: named}
 	block.Spec.Replicated.Size = 3
-	nvme := &cephv1.CephNVMeOFGateway{ObjectMeta: in, Spec: cephv1.NVMeOFGatewaySpec{Image: "nvmeof:1", Pool: "my", Group: "g", Instances: 1}}
+	nvme := &cephv1.CephNVMeOFGateway{ObjectMeta: named, Spec: cephv1.NVMeOFGatewaySpec{Image: "nvmeof:1", Pool: "my", Group: "g", Instances: 1}}
 
 	for daemon, objects := range map[names.DaemonType][]client.Object{
 		names.Mgr:          nil,
 		names.MDS:          {fs},
 		names.RGW:          {store},
 		names.NVMeOF:       {block, nvme},
-		names.NFS:          {&cephv1.CephNFS{ObjectMeta: in, Spec: cephv1.NFSGaneshaSpec{Server: cephv1.GaneshaServerSpec{Active: 1}}}},
-		names.RBDMirror:    {&cephv1.CephRBDMirror{ObjectMeta: in, Spec: cephv1.RBDMirroringSpec{Count: 1}}},
-		names.CephFSMirror: {&cephv1.CephFilesystemMirror{ObjectMeta: in}},
+		names.NFS:          {&cephv1.CephNFS{ObjectMeta: named, Spec: cephv1.NFSGaneshaSpec{Server: cephv1.GaneshaServerSpec{Active: 1}}}},
+		names.RBDMirror:    {&cephv1.CephRBDMirror{ObjectMeta: named, Spec: cephv1.RBDMirroringSpec{Count: 1}}},
+		names.CephFSMirror: {&cephv1.CephFilesystemMirror{ObjectMeta: named}},
 	} {
 		t.Run(string(daemon), func(t *testing.T) {
-			r := newRig(t, 4, 1)
+			r := newRig(t, rigSize{nodes: 4, disksPerNode: 1})
 			r.ObjectStores = true
 			r.Create()
 			r.Ready(4)
@@ -97,6 +98,7 @@ func TestDaemonsLeaveALostNode(t *testing.T) {
 				r.must(r.Client.Create(t.Context(), o))
 			}
 			r.allRun(daemon, "", 2*time.Minute)
+
 			node := r.podsOf(daemon)[0].Spec.NodeName
 			r.lose(node)
 			r.allRun(daemon, node, 2*time.Minute)
@@ -104,10 +106,12 @@ func TestDaemonsLeaveALostNode(t *testing.T) {
 	}
 }
 
+// A mon and an OSD on PVCs are on a node that stops answering. The node may still write to their volumes, so they move only after
+// the user has tainted it as out of service.
 func TestPortableDaemonsWaitForTheTaint(t *testing.T) {
 	for name, tolerations := range map[string][]corev1.Toleration{"default": nil, "OSDs tolerate all taints": {{Operator: corev1.TolerationOpExists}}} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, 4, 0)
+			r := newRig(t, rigSize{nodes: 4, disksPerNode: 0})
 			r.Create(func(cl *cephv1.CephCluster) {
 				volume := cephv1.VolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{
 					StorageClassName: new("fast"), AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
@@ -121,6 +125,7 @@ func TestPortableDaemonsWaitForTheTaint(t *testing.T) {
 				}}}
 			})
 			r.Ready(4)
+
 			mon := r.podsOf(names.Mon)[0]
 			node := mon.Spec.NodeName
 			osds := slices.DeleteFunc(r.podsOf(names.OSD), func(p corev1.Pod) bool { return p.Spec.NodeName != node })
@@ -151,6 +156,7 @@ func TestPortableDaemonsWaitForTheTaint(t *testing.T) {
 				t.Errorf("Degraded says %q, want it to name the pod only if that tolerates the taint", degraded())
 			}
 
+			// The user follows the advice.
 			var n corev1.Node
 			r.must(r.Client.Get(t.Context(), client.ObjectKey{Name: node}, &n))
 			n.Spec.Taints = append(n.Spec.Taints, corev1.Taint{Key: corev1.TaintNodeOutOfService, Value: "nodeshutdown", Effect: corev1.TaintEffectNoExecute})

@@ -5,7 +5,11 @@
 //	diagnose_*  the plugin's why, plan, health and support-bundle
 //	edits_*     an edit of each field in the schemas
 //	external_*  external clusters, and the export
+//	node_*      the removal and reinstallation of a node
 //	others      wiring, cost and the structure of the code
+//
+// The fixtures are clusterRig (cluster_test.go), world (diagnose_world_test.go), externalFixture
+// (external_fixture_test.go) and nodeRig (node_fixture_test.go). Time limits in their waits are simulated time.
 package operator_test
 
 import (

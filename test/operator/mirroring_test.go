@@ -9,6 +9,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 )
 
+// With a mirror daemon, the operator sets rbd_mirroring_delete_delay to a day, unless the user has set it.
 func TestDiscardedCopiesStayInTheTrash(t *testing.T) {
 	w := newWorld(t)
 	expectDelay := func(when, want string) {
@@ -31,10 +32,11 @@ func TestDiscardedCopiesStayInTheTrash(t *testing.T) {
 	expectDelay("without a mirror daemon", "")
 	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephRBDMirror, metadata: {name: mirror, namespace: rook-ceph}, spec: {count: 1}}`)
 	expectDelay("by default", "86400")
-	w.must(w.c.Patch(t.Context(), w.cluster(), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"cephConfig":{"global":{"rbd_mirroring_delete_delay":"0"}}}}`))))
+	w.must(w.client.Patch(t.Context(), w.cluster(), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"cephConfig":{"global":{"rbd_mirroring_delete_delay":"0"}}}}`))))
 	expectDelay("with the user's value", "0")
 }
 
+// A user cannot be created in a secondary zone whose master zone is unreachable. why must get from the user to the zone.
 func TestWhyBlamesTheMasterZone(t *testing.T) {
 	const ready = `{"type":"Ready","status":"True","observedGeneration":1}`
 	w := newWorld(t)

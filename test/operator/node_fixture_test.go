@@ -29,18 +29,25 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
+// The fixture of the node_* tests, in which the node n3 is lost, reinstalled or removed. Methods that return an error check one
+// property of the cluster, and are meant to be joined in Eventually.
+
 // threeNodes describes a cluster without a spare node. Each node has a mon.
 type threeNodes struct {
 	// disks is the number of data disks of each node. 0 means one.
-	disks int
-	// hostNetwork and automaticFencing choose the settings. metadataDevice puts the databases on a further disk.
-	hostNetwork, automaticFencing, metadataDevice bool
+	disks       int
+	hostNetwork bool
+	// automaticFencing sets spec.nodeFencing.timeout.
+	automaticFencing bool
+	// metadataDevice puts the OSDs' databases on a further disk.
+	metadataDevice bool
 }
 
-// nodeRig is such a cluster, 70 % full, with a mounted volume on the node that is replaced.
+// nodeRig is a cluster of threeNodes that is 70 % full. An application has the volume "db" mounted on oldNode.
 type nodeRig struct {
 	*clusterRig
 	layout threeNodes
+	// apps simulates the machines that mount the volume.
 	apps   *apptest.World
 	plugin *plugin.Plugin
 }
@@ -62,13 +69,13 @@ const (
 
 func newNodeRig(t *testing.T, layout threeNodes, change ...func(*cephv1.CephCluster)) *nodeRig {
 	layout.disks = max(layout.disks, 1)
-	r := &nodeRig{clusterRig: newRig(t, 0, 0), layout: layout}
+	r := &nodeRig{clusterRig: newRig(t, rigSize{}), layout: layout}
 	r.plugin = plugintest.Connect(t, withoutApplicationPods{r.Client}, "operators", remote.Server{
 		Ceph: func(context.Context, string) (ceph.Commander, error) { return r.Ceph, nil },
 	})
 	r.plugin.Out = io.Discard
 	r.apps = &apptest.World{Client: r.Client, Ceph: r.Ceph, ClusterID: r.Namespace, Now: r.Operator.Now}
-	r.Eventually = r.eventually
+	r.Eventually = r.eventually // so that every wait also moves the application
 	for _, name := range []string{"n1", "n2", oldNode} {
 		r.Sim.AddNode(name)
 		r.equip(name)
@@ -76,17 +83,18 @@ func newNodeRig(t *testing.T, layout threeNodes, change ...func(*cephv1.CephClus
 
 	r.Create(append(change, layout.configure)...)
 	r.Ready(3 * layout.disks)
+
 	pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: r.Namespace, Name: "vms"}}
 	pool.Spec.Replicated.Size = 3
 	r.must(r.Client.Create(t.Context(), pool))
 	r.Eventually(time.Minute, "the pool", func() error {
-		return unless(slices.Contains(r.Ceph.Pools(), "vms"), "the pools are %v", r.Ceph.Pools())
+		return errorUnless(slices.Contains(r.Ceph.Pools(), "vms"), "the pools are %v", r.Ceph.Pools())
 	})
 	r.Ceph.PutData("vms", 1000, int64(layout.disks)*7<<30)
 
 	r.apps.Volumes = []apptest.Volume{{Name: "db", Pool: "vms", First: oldNode}}
-	r.pass(20 * time.Second)
-	r.Eventually(2*time.Minute, "the volume to be mounted, and clean PGs", func() error { return errors.Join(r.writerIs(oldNode), r.allCopies()) })
+	r.runFor(20 * time.Second)
+	r.Eventually(2*time.Minute, "the volume to be mounted, and clean PGs", func() error { return errors.Join(r.writerIs(oldNode), r.fullRedundancy()) })
 	return r
 }
 
@@ -104,7 +112,8 @@ func (l threeNodes) configure(cl *cephv1.CephCluster) {
 	}
 }
 
-func unless(ok bool, format string, args ...any) error {
+// errorUnless returns nil if ok is true, and otherwise the formatted error.
+func errorUnless(ok bool, format string, args ...any) error {
 	if ok {
 		return nil
 	}
@@ -126,6 +135,7 @@ func (r *nodeRig) equip(name string) {
 	for slot := range r.layout.disks {
 		r.plug(name, slot)
 	}
+
 	if r.layout.metadataDevice {
 		r.plug(name, r.layout.disks)
 	}
@@ -141,7 +151,7 @@ func (r *nodeRig) node(name string) *corev1.Node {
 	return &node
 }
 
-// step also fails the test as soon as the volume has two writers, or data is lost.
+// step moves the application and the cluster by one round. It fails the test as soon as the volume has two writers, or data is lost.
 func (r *nodeRig) step() {
 	r.T.Helper()
 	if _, err := r.apps.Step(r.T.Context()); err != nil {
@@ -164,7 +174,7 @@ func (r *nodeRig) eventually(limit time.Duration, what string, check func() erro
 	}
 }
 
-func (r *nodeRig) pass(d time.Duration) {
+func (r *nodeRig) runFor(d time.Duration) {
 	r.T.Helper()
 	for end := r.Operator.Now().Add(d); r.Operator.Now().Before(end); {
 		r.step()
@@ -178,11 +188,13 @@ func (r *nodeRig) describe() string {
 	for _, c := range status.Conditions {
 		lines = append(lines, fmt.Sprintf("%s=%s %s: %s", c.Type, c.Status, c.Reason, c.Message))
 	}
+
 	for name, c := range status.Components {
 		if c.State != cephv1.ComponentReady {
 			lines = append(lines, fmt.Sprintf("%s %s: %s", name, c.Reason, c.Message))
 		}
 	}
+
 	if status.CephStorage != nil {
 		for _, o := range status.CephStorage.Replacements {
 			lines = append(lines, fmt.Sprintf("osd.%d %s %s: %s", o.ID, o.Phase, o.Reason, o.WaitingFor))
@@ -191,48 +203,50 @@ func (r *nodeRig) describe() string {
 	return strings.Join(lines, "\n")
 }
 
-// says waits until the status has all the texts.
-func (r *nodeRig) says(texts ...string) {
+// awaitStatus waits until the cluster's status has all the texts.
+func (r *nodeRig) awaitStatus(texts ...string) {
 	r.T.Helper()
 	r.Eventually(3*time.Minute, "the status", func() error {
 		status := r.describe()
 		var errs []error
 		for _, text := range texts {
-			errs = append(errs, unless(strings.Contains(status, text), "it lacks %q", text))
+			errs = append(errs, errorUnless(strings.Contains(status, text), "it lacks %q", text))
 		}
 		return errors.Join(errs...)
 	})
 }
 
-// cutOff silences the old node until Kubernetes has noticed. Its mount would write again if it were reconnected.
+// cutOff disconnects the old node, and runs until Kubernetes has noticed. Its mount would write again if it were reconnected.
 func (r *nodeRig) cutOff() {
 	r.T.Helper()
 	r.apps.Machine(oldNode).HasMon = true
 	r.apps.SetFault(oldNode, apptest.CutOff)
 
+	// Stop the node's daemons, but leave the Node's conditions as they were.
 	conditions := r.node(oldNode).Status.Conditions
 	r.Sim.Kill(oldNode)
 	node := r.node(oldNode)
 	node.Status.Conditions = conditions
 	r.must(r.Client.Status().Update(r.T.Context(), node))
 
-	r.pass(time.Minute)
+	r.runFor(time.Minute)
 	r.must(r.Sim.EvictFromDeadNodes(r.T.Context()))
 }
 
 func (r *nodeRig) deleteOldNode() {
 	r.T.Helper()
 	r.must(errors.Join(r.apps.DeleteNode(r.T.Context(), oldNode), r.Sim.ForgetNode(r.T.Context(), oldNode)))
-	r.pass(10 * time.Second)
+	r.runFor(10 * time.Second)
 }
 
+// writerIs returns nil if exactly one node writes to the volume, and it is one of nodes.
 func (r *nodeRig) writerIs(nodes ...string) error {
 	writers := r.apps.Writers("db")
-	return unless(len(writers) == 1 && slices.Contains(nodes, writers[0]), "the volume's writers are %v, want one of %v", writers, nodes)
+	return errorUnless(len(writers) == 1 && slices.Contains(nodes, writers[0]), "the volume's writers are %v, want one of %v", writers, nodes)
 }
 
-// allCopies returns nil if the cluster has as many OSDs as at first, and all PGs are clean.
-func (r *nodeRig) allCopies() error {
+// fullRedundancy returns nil if the cluster has as many OSDs as at first, and all PGs are clean.
+func (r *nodeRig) fullRedundancy() error {
 	m, err := cephosd.New(r.Ceph).Dump(r.T.Context())
 	if err != nil {
 		return err
@@ -240,35 +254,37 @@ func (r *nodeRig) allCopies() error {
 	stat, err := pg.New(r.Ceph).Stat(r.T.Context())
 	want := 3 * r.layout.disks
 	return errors.Join(err,
-		unless(len(m.OSDs) == want && len(r.Ceph.RunningOSDs()) == want, "Ceph has %d OSDs, of which %v run; want %d", len(m.OSDs), r.Ceph.RunningOSDs(), want),
-		unless(stat.AllClean(), "the PGs are %v", stat.ByState))
+		errorUnless(len(m.OSDs) == want && len(r.Ceph.RunningOSDs()) == want, "Ceph has %d OSDs, of which %v run; want %d", len(m.OSDs), r.Ceph.RunningOSDs(), want),
+		errorUnless(stat.AllClean(), "the PGs are %v", stat.ByState))
 }
 
 func (r *nodeRig) threeMons() error {
 	mons := r.Ceph.Mons()
-	return unless(len(mons) == 3 && len(r.Ceph.RunningMons()) == 3, "the mons are %v, of which %v run", mons, r.Ceph.RunningMons())
+	return errorUnless(len(mons) == 3 && len(r.Ceph.RunningMons()) == 3, "the mons are %v, of which %v run", mons, r.Ceph.RunningMons())
 }
 
-// noFence returns nil if no entry for an address, taint, record of a fence or request is left.
+// noFence returns nil if nothing of a fence is left: no blocklisted range in Ceph, no taint, no record of a node other than the
+// writer's, and no gone or lost node in the CephCluster.
 func (r *nodeRig) noFence() error {
 	ctx := r.T.Context()
 	ranges, err := cephosd.New(r.Ceph).BlockedRanges(ctx)
-	errs := []error{err, unless(len(ranges) == 0, "Ceph blocklists %v", ranges)}
+	errs := []error{err, errorUnless(len(ranges) == 0, "Ceph blocklists %v", ranges)}
 
 	var nodes corev1.NodeList
 	var records corev1.ConfigMapList
 	r.must(errors.Join(r.Client.List(ctx, &nodes), r.Client.List(ctx, &records, client.HasLabels{names.NodeRecordLabel})))
 	for _, node := range nodes.Items {
-		errs = append(errs, unless(len(node.Spec.Taints) == 0, "node %s has the taints %v", node.Name, node.Spec.Taints))
+		errs = append(errs, errorUnless(len(node.Spec.Taints) == 0, "node %s has the taints %v", node.Name, node.Spec.Taints))
 	}
+
 	for _, cm := range records.Items {
 		ofWriter := r.writerIs(strings.TrimPrefix(cm.Name, "castellan-clients-")) == nil
-		errs = append(errs, unless(ofWriter, "ConfigMap %s is left", cm.Name))
+		errs = append(errs, errorUnless(ofWriter, "ConfigMap %s is left", cm.Name))
 	}
 
 	cl := r.Get()
 	gone := cl.Annotations[names.GoneNodesAnnotation]
-	return errors.Join(append(errs, unless(gone == "" && len(cl.Status.LostNodes) == 0, "the gone nodes are %q, and the lost ones %+v", gone, cl.Status.LostNodes))...)
+	return errors.Join(append(errs, errorUnless(gone == "" && len(cl.Status.LostNodes) == 0, "the gone nodes are %q, and the lost ones %+v", gone, cl.Status.LostNodes))...)
 }
 
 // nothingOnOldNode returns nil if the old node has no daemon and no CRUSH host.
@@ -276,7 +292,7 @@ func (r *nodeRig) nothingOnOldNode() error {
 	tree, err := cephosd.New(r.Ceph).Tree(r.T.Context())
 	errs := []error{err}
 	for _, bucket := range tree.Nodes {
-		errs = append(errs, unless(bucket.Name != oldNode, "CRUSH has the host %s", oldNode))
+		errs = append(errs, errorUnless(bucket.Name != oldNode, "CRUSH has the host %s", oldNode))
 	}
 
 	var deployments appsv1.DeploymentList
@@ -284,7 +300,7 @@ func (r *nodeRig) nothingOnOldNode() error {
 	for i := range deployments.Items {
 		d := &deployments.Items[i]
 		isMonOrOSD := d.Labels["app"] == names.Mon.App() || d.Labels["app"] == names.OSD.App()
-		errs = append(errs, unless(!isMonOrOSD || spec.HostOf(d) != oldNode, "Deployment %s is left", d.Name))
+		errs = append(errs, errorUnless(!isMonOrOSD || spec.HostOf(d) != oldNode, "Deployment %s is left", d.Name))
 	}
 	return errors.Join(errs...)
 }
@@ -293,7 +309,7 @@ func (r *nodeRig) nothingOnOldNode() error {
 func (r *nodeRig) healthy() error {
 	cl := r.Get()
 	degraded := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDegraded)
-	return unless(cl.Status.Phase == cephv1.ConditionReady && degraded.Status == "False", "the phase is %s: %s", cl.Status.Phase, degraded.Message)
+	return errorUnless(cl.Status.Phase == cephv1.ConditionReady && degraded.Status == "False", "the phase is %s: %s", cl.Status.Phase, degraded.Message)
 }
 
 // moveVolumeAway unmounts the volume, which Kubernetes then attaches to the first node.
@@ -301,5 +317,5 @@ func (r *nodeRig) moveVolumeAway() {
 	r.T.Helper()
 	r.apps.Scrap(oldNode)
 	r.must(r.Client.DeleteAllOf(r.T.Context(), &storagev1.VolumeAttachment{}))
-	r.pass(20 * time.Second)
+	r.runFor(20 * time.Second)
 }

@@ -40,7 +40,7 @@ func (r *nodeRig) wipeDisks() { r.loseDisks(true) }
 func (r *nodeRig) stayAway() {
 	r.Eventually(8*time.Minute, "the volume to move", func() error { return r.writerIs("n1", "n2") })
 	r.Operator.Advance(time.Hour)
-	r.says("cannot schedule mon d")
+	r.awaitStatus("cannot schedule mon d")
 }
 
 func (r *nodeRig) reinstall() {
@@ -52,7 +52,7 @@ func (r *nodeRig) reinstall() {
 func (r *nodeRig) expectRebuilt() {
 	r.T.Helper()
 	r.Eventually(8*time.Minute, "the node to serve again", func() error {
-		return errors.Join(r.threeMons(), r.allCopies(), r.noFence(), r.writerIs("n1", "n2", oldNode), r.healthy())
+		return errors.Join(r.threeMons(), r.fullRedundancy(), r.noFence(), r.writerIs("n1", "n2", oldNode), r.healthy())
 	})
 	if r.Sim.SecondCluster() {
 		r.T.Error("mons with empty stores have formed a quorum, want the store to be copied")
@@ -61,20 +61,28 @@ func (r *nodeRig) expectRebuilt() {
 
 func replaceSwappedDisks(cl *cephv1.CephCluster) { cl.Spec.Storage.ReplaceSwappedDisks = true }
 
+// n3 is cut off, goes through the steps of a case, and comes back under its name with a new operating system. The operator must
+// rebuild its mon and OSDs without a command.
 func TestReinstalledNode(t *testing.T) {
 	type steps []func(*nodeRig)
-	swap, wipe, deleteNode, stayAway := (*nodeRig).swapDisks, (*nodeRig).wipeDisks, (*nodeRig).deleteOldNode, (*nodeRig).stayAway
+	swap := (*nodeRig).swapDisks
+	wipe := (*nodeRig).wipeDisks
+	deleteNode := (*nodeRig).deleteOldNode
+	stayAway := (*nodeRig).stayAway
 	for name, c := range map[string]struct {
 		layout threeNodes
 		steps  steps
 	}{
-		"intact disks":                  {threeNodes{automaticFencing: true}, nil},
-		"new disk":                      {threeNodes{}, steps{swap}},
-		"wiped disk, after the timeout": {threeNodes{hostNetwork: true, automaticFencing: true}, steps{stayAway, wipe}},
-		"new Node and new disks":        {threeNodes{disks: 2, automaticFencing: true}, steps{deleteNode, stayAway, swap}},
-		"new Node and wiped disks":      {threeNodes{disks: 2, hostNetwork: true, automaticFencing: true}, steps{deleteNode, stayAway, wipe}},
-		"new metadata device too":       {threeNodes{disks: 2, metadataDevice: true}, steps{swap}},
-		"wiped metadata device too":     {threeNodes{disks: 2, metadataDevice: true}, steps{wipe}},
+		"intact disks":                  {layout: threeNodes{automaticFencing: true}},
+		"new disk":                      {layout: threeNodes{}, steps: steps{swap}},
+		"wiped disk, after the timeout": {layout: threeNodes{hostNetwork: true, automaticFencing: true}, steps: steps{stayAway, wipe}},
+		"new Node and new disks":        {layout: threeNodes{disks: 2, automaticFencing: true}, steps: steps{deleteNode, stayAway, swap}},
+		"new Node and wiped disks": {
+			layout: threeNodes{disks: 2, hostNetwork: true, automaticFencing: true},
+			steps:  steps{deleteNode, stayAway, wipe},
+		},
+		"new metadata device too":   {layout: threeNodes{disks: 2, metadataDevice: true}, steps: steps{swap}},
+		"wiped metadata device too": {layout: threeNodes{disks: 2, metadataDevice: true}, steps: steps{wipe}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newNodeRig(t, c.layout, replaceSwappedDisks)
@@ -88,13 +96,14 @@ func TestReinstalledNode(t *testing.T) {
 	}
 }
 
+// Without replaceSwappedDisks, the status names the command with which the user confirms the new disk.
 func TestReinstalledNodeNeedsOneCommandWithoutTheSetting(t *testing.T) {
 	r := newNodeRig(t, threeNodes{})
 	id := r.Sim.Disks(oldNode)[0].OSD.ID
 	r.cutOff()
 	r.swapDisks()
 	r.reinstall()
-	r.says("run `kubectl castellan osd replace ")
+	r.awaitStatus("run `kubectl castellan osd replace ")
 
 	confirmed := osdcmd.ReplaceOptions{Confirm: spec.Confirmation(id)}
 	r.must(osdcmd.Replace(t.Context(), r.plugin, plugin.Target{Namespace: r.Namespace}, []int{id}, confirmed))

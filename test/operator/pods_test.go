@@ -41,10 +41,12 @@ func TestEveryPodGetsUserSettings(t *testing.T) {
 		Resources:          cephv1.ResourceSpec{"mon": requests, "cmd-reporter": requests, "cleanup": requests},
 		Placement:          cephv1.PlacementSpec{},
 	}}
+
 	// Helper pods must inherit these.
 	for _, key := range []cephv1.KeyType{"mon", "mgr", "osd", "exporter"} {
 		cl.Spec.Placement[key] = cephv1.Placement{Tolerations: []corev1.Toleration{{Key: "storage"}}}
 	}
+
 	c := podspec.Cluster{Namespace: "ns", LogCollector: &podspec.LogCollector{Resources: requests}}
 	user := func(key cephv1.KeyType) podspec.User { return podspec.UserOf(&cl.Spec, key, "mon") }
 	fileSystem := &cephv1.CephFilesystem{}
@@ -53,6 +55,7 @@ func TestEveryPodGetsUserSettings(t *testing.T) {
 		Labels: cl.Spec.Labels["all"], Annotations: cl.Spec.Annotations["all"], PriorityClassName: "high",
 	}
 	canary := monspec.Canary(c, monspec.Mon{ID: "a"}, user("mon"))
+
 	for name, pod := range map[string]corev1.PodTemplateSpec{
 		"version":         lifecycle.NewVersionJob(cl, c).Spec.Template,
 		"image facts":     nodespec.FactsJob(c, "image", user("cmdreporter")).Spec.Template,
@@ -69,22 +72,23 @@ func TestEveryPodGetsUserSettings(t *testing.T) {
 		"cleanup":         must(cleanup.Job(c, cleanup.Host{}, task.Request{}, &cl.Spec)).Spec.Template,
 	} {
 		if pod.Labels["team"] != "storage" || pod.Labels["app"] == "mine" || pod.Annotations["owner"] != "me" {
-			t.Errorf("%s: labels %v, annotations %v", name, pod.Labels, pod.Annotations)
+			t.Errorf("%s: labels %v, annotations %v; want the user's, except the label app", name, pod.Labels, pod.Annotations)
 		}
 		if pod.Spec.PriorityClassName != "high" || !slices.Contains(pod.Spec.Tolerations, corev1.Toleration{Key: "storage"}) {
-			t.Errorf("%s: priority %q, tolerations %v", name, pod.Spec.PriorityClassName, pod.Spec.Tolerations)
+			t.Errorf("%s: priority %q, tolerations %v; want the user's", name, pod.Spec.PriorityClassName, pod.Spec.Tolerations)
 		}
 		for _, k := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
 			if k.Resources.Requests.Cpu().MilliValue() != 7 || k.TerminationMessagePolicy != corev1.TerminationMessageFallbackToLogsOnError {
-				t.Errorf("%s/%s: resources %v, policy %q", name, k.Name, k.Resources, k.TerminationMessagePolicy)
+				t.Errorf("%s/%s: resources %v, policy %q; want 7m of CPU, and FallbackToLogsOnError", name, k.Name, k.Resources, k.TerminationMessagePolicy)
 			}
 		}
 	}
 }
 
-// castellan-node raises the limit of open files.
+// Every daemon must be started by castellan-node, which raises the limit of open files.
 func TestDaemonsStartThroughCastellanNode(t *testing.T) {
-	c, u := podspec.Cluster{}, podspec.User{}
+	c := podspec.Cluster{}
+	u := podspec.User{}
 	for _, d := range []*appsv1.Deployment{
 		monspec.Deployment(c, monspec.Mon{ID: "a"}, u),
 		mgrspec.Deployment(c, mgrspec.Mgr{ID: "a"}, u),
@@ -97,6 +101,7 @@ func TestDaemonsStartThroughCastellanNode(t *testing.T) {
 	}
 }
 
+// The grace periods hold with the default liveness probe, and with one of the user's.
 func TestOSDHasTimeToStopUnlessItHangs(t *testing.T) {
 	for _, own := range []*cephv1.ProbeSpec{nil, {Probe: &corev1.Probe{FailureThreshold: 9}}} {
 		pod := osdspec.Deployment(podspec.Cluster{}, osdspec.OSD{Liveness: own}, podspec.User{}).Spec.Template.Spec
@@ -112,14 +117,15 @@ func TestMemoryTargetNeedsALimit(t *testing.T) {
 	for _, limits := range []corev1.ResourceList{nil, {corev1.ResourceMemory: resource.MustParse("4Gi")}} {
 		d := osdspec.Deployment(podspec.Cluster{}, osdspec.OSD{}, podspec.User{Resources: corev1.ResourceRequirements{Limits: limits}})
 		if got := slices.ContainsFunc(d.Spec.Template.Spec.Containers[0].Env, func(e corev1.EnvVar) bool { return e.Name == "POD_MEMORY_LIMIT" }); got != (limits != nil) {
-			t.Errorf("limits %v: POD_MEMORY_LIMIT set: %v", limits, got)
+			t.Errorf("limits %v: POD_MEMORY_LIMIT is set: %t, want %t", limits, got, limits != nil)
 		}
 	}
 }
 
 // A new type of pod cannot bypass the builder. CSI pods are exempt: a Driver configures them.
 func TestOnlyPodspecBuildsPodTemplates(t *testing.T) {
-	literal, root := regexp.MustCompile(`Template:\s+corev1.PodTemplateSpec\{`), os.DirFS("../../internal")
+	literal := regexp.MustCompile(`Template:\s+corev1.PodTemplateSpec\{`)
+	root := os.DirFS("../../internal")
 	err := fs.WalkDir(root, ".", func(path string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") && !strings.HasPrefix(path, "csi/layout/") && literal.Match(must(fs.ReadFile(root, path))) {
 			t.Errorf("%s builds a pod without podspec.Template", path)

@@ -33,7 +33,7 @@ import (
 
 func (w *world) patchCluster(patch string) {
 	w.Helper()
-	w.must(w.c.Patch(w.Context(), w.cluster(), client.RawPatch(types.MergePatchType, []byte(patch))))
+	w.must(w.client.Patch(w.Context(), w.cluster(), client.RawPatch(types.MergePatchType, []byte(patch))))
 	w.settle()
 }
 
@@ -46,7 +46,7 @@ func (w *world) clusterCondition(condition string) cephv1.Condition {
 
 func (w *world) osdDeployments() []appsv1.Deployment {
 	var list appsv1.DeploymentList
-	w.must(w.c.List(w.Context(), &list, client.MatchingLabels{"app": spec.App}))
+	w.must(w.client.List(w.Context(), &list, client.MatchingLabels{"app": spec.App}))
 	return list.Items
 }
 
@@ -74,15 +74,16 @@ func withEncryptedHostOSD(t *testing.T) (*world, string) {
 func (w *world) loseKeyOfPVC() {
 	var secret corev1.Secret
 	name := osdkey.SecretName(w.osdDeployments()[0].Labels[names.PVCLabel])
-	w.must(w.c.Get(w.Context(), client.ObjectKey{Namespace: ns, Name: name}, &secret))
+	w.must(w.client.Get(w.Context(), client.ObjectKey{Namespace: ns, Name: name}, &secret))
 	delete(secret.Data, osdkey.KeyField)
-	w.must(w.c.Update(w.Context(), &secret))
+	w.must(w.client.Update(w.Context(), &secret))
 }
 
 func TestLostKeysAreReportedAndStopNoOSD(t *testing.T) {
 	for name, c := range map[string]struct {
 		lose func(w *world, uuid string)
-		osd  string
+		// osd is the OSD whose key is lost.
+		osd string
 	}{
 		"a key in a Secret": {osd: "osd.0", lose: func(w *world, _ string) { w.loseKeyOfPVC() }},
 		"a key in the mons": {osd: "osd.3", lose: func(w *world, uuid string) {
@@ -100,15 +101,17 @@ func TestLostKeysAreReportedAndStopNoOSD(t *testing.T) {
 			c.lose(w, uuid)
 			w.settle()
 
-			w.status("^.* problems?.\n\nCause: encryption: .*\nDo: +do not restart these OSDs or their nodes", "Cause: drains")
+			w.statusMatchesButNot("^.* problems?.\n\nCause: encryption: .*\nDo: +do not restart these OSDs or their nodes", "Cause: drains")
 			w.contains(w.reasonsOfCauses("cluster"), "KeyNotFound")
 
+			// No drain may evict an OSD.
 			var pdb policyv1.PodDisruptionBudget
-			w.must(w.c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: budget.OSDPDB}, &pdb))
+			w.must(w.client.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: budget.OSDPDB}, &pdb))
 			if pdb.Spec.MaxUnavailable.IntValue() != 0 {
 				t.Errorf("maxUnavailable = %v, want no eviction to be allowed", pdb.Spec.MaxUnavailable)
 			}
 
+			// A requested stop of the cluster waits.
 			w.patchCluster(fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}}`, names.StopAnnotation, downtime.Stop))
 			stopped := w.clusterCondition(names.ConditionStopped)
 			if stopped.Reason != budget.ReasonKey || !strings.Contains(stopped.Message, c.osd) || strings.Contains(stopped.Message, "force") {
@@ -120,14 +123,15 @@ func TestLostKeysAreReportedAndStopNoOSD(t *testing.T) {
 			w.plugin.Out = &printed
 			w.plugin.Err = &printed
 			w.plugin.Timeout = time.Minute
-			_, err := clustercmd.Stop(t.Context(), w.plugin, plugin.Target{Namespace: ns}, false)
+			const force = false
+			_, err := clustercmd.Stop(t.Context(), w.plugin, plugin.Target{Namespace: ns}, force)
 			if err == nil || !strings.Contains(err.Error(), c.osd) || downtime.Requested(w.cluster()) {
 				t.Errorf("StopCluster = %v, want an error that names %s, and no request left", err, c.osd)
 			}
 			w.contains(printed.String(), "Warning: an encrypted OSD cannot start again")
 
-			// A deletion without cleanup promises to keep the data.
-			w.must(w.c.Delete(t.Context(), w.cluster()))
+			// A deletion without cleanup promises to keep the data, so it must not stop the OSDs either.
+			w.must(w.client.Delete(t.Context(), w.cluster()))
 			w.settle()
 			if running := w.runningOSDs(); running != 4 {
 				t.Fatalf("%d OSDs run, want all 4", running)
@@ -145,10 +149,10 @@ func TestRestoredHostKeyLetsTheStopBegin(t *testing.T) {
 	w.must(config.RemoveKey(key).Do(t.Context(), w.ceph))
 	w.patchCluster(fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}}`, names.StopAnnotation, downtime.Stop))
 
-	// Keys that cannot be read are not known to exist.
+	// The key is restored, but the stop must wait for as long as Ceph cannot be asked about the keys.
 	w.must(config.SetKey(key, []byte(saved)).Do(t.Context(), w.ceph))
 	repair := w.ceph.Inject(cephtest.Fault{Prefix: "auth ls", Errno: 5})
-	if refusal := (budget.Budget{Cluster: w.cluster(), Cache: w.c, Live: w.c, Ceph: w.ceph}).KeyRefusal(t.Context()); refusal == nil {
+	if refusal := (budget.Budget{Cluster: w.cluster(), Cache: w.client, Live: w.client, Ceph: w.ceph}).KeyRefusal(t.Context()); refusal == nil {
 		t.Error("KeyRefusal = nil, want a refusal while Ceph fails")
 	}
 
@@ -171,6 +175,7 @@ func TestForcedStopIgnoresLostKeys(t *testing.T) {
 	}
 }
 
+// An OSD without its key is replaced while it runs. That waits until a fourth OSD can take its data.
 func TestRescueOfAnOSDWithALostKey(t *testing.T) {
 	w := onEncryptedPVCs(t)
 	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: vms, namespace: rook-ceph}, spec: {failureDomain: osd, replicated: {size: 3}}}`)
@@ -183,7 +188,7 @@ func TestRescueOfAnOSDWithALostKey(t *testing.T) {
 	for _, request := range []string{spec.OneCopyFewer.Added(spec.Confirmation(0)), spec.Confirmation(0)} {
 		osd := &w.osdDeployments()[0]
 		metav1.SetMetaDataAnnotation(&osd.ObjectMeta, spec.Replace.Annotation(), request)
-		w.must(w.c.Update(t.Context(), osd))
+		w.must(w.client.Update(t.Context(), osd))
 		w.settle()
 
 		message := w.clusterCondition(names.ConditionOSDReplacement).Message
@@ -192,7 +197,8 @@ func TestRescueOfAnOSDWithALostKey(t *testing.T) {
 		}
 	}
 
-	w.must(w.c.Patch(t.Context(), w.cluster(),
+	// The user follows the advice, and adds an OSD.
+	w.must(w.client.Patch(t.Context(), w.cluster(),
 		client.RawPatch(types.JSONPatchType, []byte(`[{"op": "replace", "path": "/spec/storage/storageClassDeviceSets/0/count", "value": 4}]`))))
 	w.settle()
 	w.run.Start = w.run.Start.Add(10 * time.Minute)
@@ -203,6 +209,8 @@ func TestRescueOfAnOSDWithALostKey(t *testing.T) {
 	}
 }
 
+// config.encryptedDevice does not encrypt the OSDs of a device set, and a confirmed migration encrypts nothing by itself. The status
+// must say so in both cases.
 func TestEncryptionThatMissesADeviceSetIsNotComplete(t *testing.T) {
 	w := newWorld(t)
 	w.patchCluster(`{"spec": {"storage": {"storageClassDeviceSets": [{"name": "set1", "count": 1, "volumeClaimTemplates": [{"metadata": {"name": "data"},

@@ -34,29 +34,34 @@ func (s settled) deployments(t *testing.T, apps ...string) []appsv1.Deployment {
 }
 
 func TestCreationWritesAndReadsEachDeploymentOnce(t *testing.T) {
-	clusterReads := map[int]int{}
+	clusterReads := map[int]int{} // live reads of the CephCluster, by the number of nodes
 	for _, nodes := range []int{3, 9} {
 		s := newSettledOn(t, nodes)
 		all := s.deployments(t, "rook-ceph-osd", "rook-ceph-crashcollector", "rook-ceph-exporter")
-		if len(all) != 4*nodes {
-			t.Fatalf("%d nodes have %d Deployments", nodes, len(all))
+		if len(all) != 4*nodes { // two OSDs, a crash collector and an exporter
+			t.Fatalf("%d nodes have %d Deployments, want %d", nodes, len(all), 4*nodes)
 		}
 		for _, d := range all {
 			writes := count(s.store.Writes(), func(w string) bool { return w == "apply Deployment "+namespace+"/"+d.Name })
 			reads := count(s.live.reads, func(r string) bool { return r == "*v1.Deployment "+d.Name })
 			if writes != 1 || reads != 1 {
-				t.Errorf("%s: %d writes and %d live reads", d.Name, writes, reads)
+				t.Errorf("%s: %d writes and %d live reads, want one of each", d.Name, writes, reads)
 			}
 		}
-		jobs := count(s.store.Writes(), func(w string) bool { return strings.HasPrefix(w, "create Job ") }) // each has its own check
+
+		// The CephCluster is read once for each Job that is created. Those reads may grow with the nodes.
+		jobs := count(s.store.Writes(), func(w string) bool { return strings.HasPrefix(w, "create Job ") })
 		clusterReads[nodes] = count(s.live.reads, func(r string) bool { return strings.HasPrefix(r, "*v1.CephCluster ") }) - jobs
 	}
+
+	// Six more nodes must cost fewer than six more reads.
 	if clusterReads[9] >= clusterReads[3]+6 {
 		t.Errorf("the live reads of the CephCluster grow with the nodes: %v", clusterReads)
 	}
 }
 
 // After the canary, a rollout takes one batch per rack, unless osdMaxUpdatesInParallel splits them.
+// The cluster has 12 OSDs in three racks. Each case maps that limit to the sizes of the batches, sorted.
 func TestRolloutRestartsWholeRacks(t *testing.T) {
 	for limit, want := range map[int][]int{100: {1, 3, 4, 4}, 3: {1, 1, 1, 3, 3, 3}} {
 		s := newSettledOn(t, 6)
@@ -65,7 +70,10 @@ func TestRolloutRestartsWholeRacks(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		batches, step := map[string]map[string]string{}, s.world.Step // the rack of each OSD, by batch
+
+		// Record the rack of each OSD, by batch.
+		batches := map[string]map[string]string{}
+		step := s.world.Step
 		s.world.Step = func(ctx context.Context) (bool, error) {
 			for _, d := range s.deployments(t, "rook-ceph-osd") {
 				if batch := d.Labels[names.RolloutStepLabel]; batch != "" {
@@ -77,8 +85,10 @@ func TestRolloutRestartsWholeRacks(t *testing.T) {
 			}
 			return step(ctx)
 		}
+
 		edit := fmt.Appendf(nil, `{"spec":{"resources":{"osd":{"requests":{"cpu":"1"}}},"storage":{"osdMaxUpdatesInParallel":%d}}}`, limit)
-		s.world.Env.Hook, s.world.Start = nil, s.world.Env.Clock.Now()
+		s.world.Env.Hook = nil
+		s.world.Start = s.world.Env.Clock.Now()
 		if _, err := kittest.Play(t, kittest.Scenario{
 			World: func(testing.TB) *kittest.World { return s.world }, Settle: 65 * time.Second,
 			Acts: []kittest.Act{{Name: "edit", Do: func(ctx context.Context, _ *kittest.World) error {
@@ -87,13 +97,16 @@ func TestRolloutRestartsWholeRacks(t *testing.T) {
 		}, 0, kittest.Before); err != nil {
 			t.Fatal(err)
 		}
+
 		var sizes []int
 		for _, racks := range batches {
-			if sizes = append(sizes, len(racks)); len(slices.Compact(slices.Sorted(maps.Values(racks)))) > 1 {
+			sizes = append(sizes, len(racks))
+			if len(slices.Compact(slices.Sorted(maps.Values(racks)))) > 1 {
 				t.Errorf("a batch spans racks: %v", racks)
 			}
 		}
-		if slices.Sort(sizes); !slices.Equal(sizes, want) {
+		slices.Sort(sizes)
+		if !slices.Equal(sizes, want) {
 			t.Errorf("with the limit %d, the batches are %v, want the sizes %v", limit, batches, want)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -39,6 +38,7 @@ func triggered(t *testing.T, c client.Client, cl *cephv1.CephCluster, old, now c
 	return names
 }
 
+// triggers reports whether an update enqueues a controller: as its primary resource, as an object that it owns, or through a watch.
 func triggers(ctx context.Context, c client.Client, ctl kit.Definition, cl *cephv1.CephCluster, u event.UpdateEvent) bool {
 	kind := kit.KindOf(u.ObjectNew)
 	if kit.KindOf(ctl.Primary) == kind && !ctl.Keyed {
@@ -52,11 +52,12 @@ func triggers(ctx context.Context, c client.Client, ctl kit.Definition, cl *ceph
 	}
 	for _, o := range ctl.Options.Owns {
 		owned := slices.ContainsFunc(u.ObjectNew.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.UID == cl.UID && r.Kind == kit.KindOf(ctl.Primary) })
-		free := ctl.Options.OwnsNamed != nil && len(u.ObjectNew.GetOwnerReferences()) == 0
-		if (owned || free) && kit.KindOf(o) == kind && ctl.Options.OwnsWhen().Update(u) {
+		ownerless := ctl.Options.OwnsNamed != nil && len(u.ObjectNew.GetOwnerReferences()) == 0
+		if (owned || ownerless) && kit.KindOf(o) == kind && ctl.Options.OwnsWhen().Update(u) {
 			return true
 		}
 	}
+
 	for _, w := range ctl.Options.Watches {
 		if kit.KindOf(w.Object) != kind || w.When != nil && !w.When.Update(u) {
 			continue
@@ -71,6 +72,8 @@ func triggers(ctx context.Context, c client.Client, ctl kit.Definition, cl *ceph
 // Each change must trigger the affected controllers and no others. A missing watch delays a
 // controller until its next resync.
 func TestWiring(t *testing.T) {
+	const exitStoreGone = 87 // as monmap.ExitStoreGone
+
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: ns}}
 	store, err := kittest.NewStore(operator.Scheme(t), cl)
 	if err != nil {
@@ -80,87 +83,279 @@ func TestWiring(t *testing.T) {
 	if err := c.Get(t.Context(), client.ObjectKeyFromObject(cl), cl); err != nil {
 		t.Fatal(err)
 	}
+
+	// These are the objects that the cases change.
 	owner := []metav1.OwnerReference{pods.Owner(cl)}
 	meta := func(name string, labels map[string]string, owner []metav1.OwnerReference) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Name: name, Namespace: ns, UID: types.UID(name), ResourceVersion: "1", Generation: 1, Labels: labels, OwnerReferences: owner}
 	}
+
 	osd := &appsv1.Deployment{ObjectMeta: meta("rook-ceph-osd-3", map[string]string{"app": "rook-ceph-osd", "ceph-osd-id": "3"}, owner)}
 	job := &batchv1.Job{ObjectMeta: meta("rook-ceph-osd-prepare-n1", map[string]string{"app": "rook-ceph-osd-prepare"}, owner)}
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", UID: "n1", ResourceVersion: "1", Labels: map[string]string{corev1.LabelHostname: "n1"}}}
 	monPod := &corev1.Pod{ObjectMeta: meta("rook-ceph-mon-a-1", map[string]string{"app": "rook-ceph-mon", "mon": "a", "rook_cluster": ns, "ceph_daemon_type": "mon", "ceph_daemon_id": "a"}, nil)}
 	endpoints := &corev1.ConfigMap{ObjectMeta: meta("rook-ceph-mon-endpoints", nil, nil)}
 	report := &corev1.ConfigMap{ObjectMeta: meta("rook-ceph-osd-n1-status", map[string]string{"app": "rook-ceph-osd", "node": "n1", "rook_cluster": ns}, nil)}
-	mgrs := &appsv1.Deployment{ObjectMeta: meta("rook-ceph-mgr-a", map[string]string{"app": "rook-ceph-mgr", "mgr": "a"}, owner)}
-	mons := &appsv1.Deployment{ObjectMeta: meta("rook-ceph-mon-a", map[string]string{"app": "rook-ceph-mon", "mon": "a"}, owner)}
+	mgrDeployment := &appsv1.Deployment{ObjectMeta: meta("rook-ceph-mgr-a", map[string]string{"app": "rook-ceph-mgr", "mgr": "a"}, owner)}
+	monDeployment := &appsv1.Deployment{ObjectMeta: meta("rook-ceph-mon-a", map[string]string{"app": "rook-ceph-mon", "mon": "a"}, owner)}
 	mgrPod := &corev1.Pod{ObjectMeta: meta("rook-ceph-mgr-a-1", map[string]string{"app": "rook-ceph-mgr", "mgr": "a", "mgr_role": "active", "rook_cluster": ns}, nil)}
+
 	secret := func(name string) *corev1.Secret { return &corev1.Secret{ObjectMeta: meta(name, nil, owner)} }
-	mgrKey, password, csiKey, bootstrap, record := secret("rook-ceph-mgr-a-keyring"), secret("rook-ceph-dashboard-password"), secret("rook-csi-rbd-node"), secret("rook-ceph-bootstrap-osd-keyring"), secret("rook-ceph-config-record")
-	crashKey, monKey, clients := secret("rook-ceph-crash-collector-keyring"), secret("rook-ceph-mons-keyring"), secret("rook-ceph-config")
+	mgrKey := secret("rook-ceph-mgr-a-keyring")
+	password := secret("rook-ceph-dashboard-password")
+	csiKey := secret("rook-csi-rbd-node")
+	bootstrap := secret("rook-ceph-bootstrap-osd-keyring")
+	record := secret("rook-ceph-config-record")
+	crashKey := secret("rook-ceph-crash-collector-keyring")
+	monKey := secret("rook-ceph-mons-keyring")
+	clients := secret("rook-ceph-config")
 	identity := secret("rook-ceph-mon")
 	identity.OwnerReferences = nil // it outlives the CephCluster
 	monService := &corev1.Service{ObjectMeta: meta("rook-ceph-mon-a", map[string]string{"app": "rook-ceph-mon", "mon": "a"}, nil)}
-	changed := func(o client.Object) { o.(*corev1.Secret).Data = map[string][]byte{"key": []byte("x")} }
+	editData := func(o client.Object) { o.(*corev1.Secret).Data = map[string][]byte{"key": []byte("x")} }
 	foreign := &corev1.ConfigMap{ObjectMeta: meta("of-a-user", nil, nil)}
 
 	for _, e := range []struct {
 		name   string
 		old    client.Object
 		change func(client.Object)
-		// Controllers that must, and must not, be triggered.
-		must, not []string
+		// These are the names of the controllers that must, and must not, be triggered.
+		must, mustNot []string
 	}{
-		{"the spec", cl, func(o client.Object) { o.SetGeneration(o.GetGeneration() + 1) },
-			[]string{"cluster", "config", "csi-pool-mapping", "csi-users", "disruption", "mgr", "mon", "nodedaemon", "osd", "osd-provision", "osd-replacements", "osd-settings", "status"}, []string{"discover"}},
-		{"the status", cl, func(o client.Object) { o.(*cephv1.CephCluster).Status.Message = "x" }, nil, []string{"osd-provision", "osd-replacements", "config", "disruption", "osd-settings"}},
-		{"OSDs begin to restart", cl, func(o client.Object) {
-			o.(*cephv1.CephCluster).Status.Components = map[string]cephv1.ComponentStatus{"osd": {Reason: "RollingOut"}}
-		}, []string{"config"}, []string{"osd-provision", "osd-settings"}},
-		{"an OSD is asked to be replaced", osd, func(o client.Object) {
-			o.SetAnnotations(map[string]string{"osd.rook.io/replace": "yes-really-replace-osd-3"})
-		}, []string{"osd", "osd-replace", "osd-replacements"}, []string{"disruption", "config", "csi-users"}},
-		{"an OSD comes up", osd, func(o client.Object) {
-			o.(*appsv1.Deployment).Status = appsv1.DeploymentStatus{ObservedGeneration: 1, ReadyReplicas: 1}
-		}, []string{"osd", "disruption", "osd-settings"}, []string{"osd-replace", "osd-replacements", "mon", "mgr", "nodedaemon", "cluster"}},
-		{"a mgr comes up", mgrs, func(o client.Object) { o.(*appsv1.Deployment).Status.ReadyReplicas = 1 }, []string{"mgr"}, []string{"mon", "osd", "nodedaemon", "cluster"}},
-		{"a mon comes up", mons, func(o client.Object) { o.(*appsv1.Deployment).Status.ReadyReplicas = 1 }, []string{"mon"}, []string{"mgr", "osd", "nodedaemon", "cluster"}},
-		{"a mon's pod is initialized", monPod, func(o client.Object) {
-			o.(*corev1.Pod).Status.Conditions = []corev1.PodCondition{{Type: corev1.PodInitialized, Status: corev1.ConditionTrue}}
-		}, nil, []string{"mon", "mgr"}},
-		{"a mon's pod is ready", monPod, func(o client.Object) {
-			o.(*corev1.Pod).Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
-		}, []string{"mon"}, []string{"mgr"}},
-		{"a mon's store is gone", monPod, func(o client.Object) {
-			o.(*corev1.Pod).Status.InitContainerStatuses = []corev1.ContainerStatus{{Name: "init-mon-fs", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 87}}}}
-		}, []string{"mon"}, []string{"mgr"}},
-		{"a mon has no place", monPod, func(o client.Object) {
-			o.(*corev1.Pod).Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "0/3 nodes"}}
-		}, []string{"mon"}, nil},
-		{"a mgr is ready", mgrPod, func(o client.Object) {
-			o.(*corev1.Pod).Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
-		}, nil, []string{"mon", "mgr"}},
-		{"a mgr's label is lost", mgrPod, func(o client.Object) { delete(o.GetLabels(), "mgr_role") }, []string{"mgr"}, []string{"mon"}},
+		{
+			name:    "the spec",
+			old:     cl,
+			change:  func(o client.Object) { o.SetGeneration(o.GetGeneration() + 1) },
+			must:    []string{"cluster", "config", "csi-pool-mapping", "csi-users", "disruption", "mgr", "mon", "nodedaemon", "osd", "osd-provision", "osd-replacements", "osd-settings", "status"},
+			mustNot: []string{"discover"},
+		},
+		{
+			name:    "the status",
+			old:     cl,
+			change:  func(o client.Object) { o.(*cephv1.CephCluster).Status.Message = "x" },
+			mustNot: []string{"osd-provision", "osd-replacements", "config", "disruption", "osd-settings"},
+		},
+		{
+			name: "OSDs begin to restart",
+			old:  cl,
+			change: func(o client.Object) {
+				o.(*cephv1.CephCluster).Status.Components = map[string]cephv1.ComponentStatus{"osd": {Reason: "RollingOut"}}
+			},
+			must:    []string{"config"},
+			mustNot: []string{"osd-provision", "osd-settings"},
+		},
+		{
+			name: "an OSD is asked to be replaced",
+			old:  osd,
+			change: func(o client.Object) {
+				o.SetAnnotations(map[string]string{"osd.rook.io/replace": "yes-really-replace-osd-3"})
+			},
+			must:    []string{"osd", "osd-replace", "osd-replacements"},
+			mustNot: []string{"disruption", "config", "csi-users"},
+		},
+		{
+			name: "an OSD comes up",
+			old:  osd,
+			change: func(o client.Object) {
+				o.(*appsv1.Deployment).Status = appsv1.DeploymentStatus{ObservedGeneration: 1, ReadyReplicas: 1}
+			},
+			must:    []string{"osd", "disruption", "osd-settings"},
+			mustNot: []string{"osd-replace", "osd-replacements", "mon", "mgr", "nodedaemon", "cluster"},
+		},
+		{
+			name:    "a mgr comes up",
+			old:     mgrDeployment,
+			change:  func(o client.Object) { o.(*appsv1.Deployment).Status.ReadyReplicas = 1 },
+			must:    []string{"mgr"},
+			mustNot: []string{"mon", "osd", "nodedaemon", "cluster"},
+		},
+		{
+			name:    "a mon comes up",
+			old:     monDeployment,
+			change:  func(o client.Object) { o.(*appsv1.Deployment).Status.ReadyReplicas = 1 },
+			must:    []string{"mon"},
+			mustNot: []string{"mgr", "osd", "nodedaemon", "cluster"},
+		},
+		{
+			name: "a mon's pod is initialized",
+			old:  monPod,
+			change: func(o client.Object) {
+				o.(*corev1.Pod).Status.Conditions = []corev1.PodCondition{{Type: corev1.PodInitialized, Status: corev1.ConditionTrue}}
+			},
+			mustNot: []string{"mon", "mgr"},
+		},
+		{
+			name: "a mon's pod is ready",
+			old:  monPod,
+			change: func(o client.Object) {
+				o.(*corev1.Pod).Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+			},
+			must:    []string{"mon"},
+			mustNot: []string{"mgr"},
+		},
+		{
+			name: "a mon's store is gone",
+			old:  monPod,
+			change: func(o client.Object) {
+				o.(*corev1.Pod).Status.InitContainerStatuses = []corev1.ContainerStatus{{Name: "init-mon-fs", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: exitStoreGone}}}}
+			},
+			must:    []string{"mon"},
+			mustNot: []string{"mgr"},
+		},
+		{
+			name: "a mon has no place",
+			old:  monPod,
+			change: func(o client.Object) {
+				o.(*corev1.Pod).Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "0/3 nodes"}}
+			},
+			must: []string{"mon"},
+		},
+		{
+			name: "a mgr is ready",
+			old:  mgrPod,
+			change: func(o client.Object) {
+				o.(*corev1.Pod).Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+			},
+			mustNot: []string{"mon", "mgr"},
+		},
+		{
+			name:    "a mgr's label is lost",
+			old:     mgrPod,
+			change:  func(o client.Object) { delete(o.GetLabels(), "mgr_role") },
+			must:    []string{"mgr"},
+			mustNot: []string{"mon"},
+		},
 		// Restoring the identity triggers every controller that needs it to connect to Ceph.
-		{"the identity of the cluster", identity, changed, []string{"cluster", "mon", "mgr", "osd", "osd-provision", "config", "csi-users", "nodedaemon"}, nil},
-		{"the key of a mgr", mgrKey, changed, []string{"mgr"}, []string{"mon", "osd", "osd-provision", "config", "csi-users", "nodedaemon"}},
-		{"the dashboard's password", password, changed, []string{"mgr"}, []string{"mon", "osd-provision", "config", "csi-users", "nodedaemon"}},
-		{"the key of a CSI user", csiKey, changed, []string{"csi-users"}, []string{"mon", "mgr", "osd-provision", "config", "nodedaemon"}},
-		{"the key that OSDs are made with", bootstrap, changed, []string{"osd-provision"}, []string{"mon", "mgr", "config", "csi-users", "nodedaemon"}},
-		{"the record of settings", record, changed, []string{"config"}, []string{"mon", "mgr", "osd-provision", "csi-users", "nodedaemon"}},
-		{"the key of crash collectors", crashKey, changed, []string{"nodedaemon"}, []string{"mon", "mgr", "osd-provision", "config", "csi-users"}},
-		{"the mons' keyring", monKey, changed, []string{"cluster", "mon"}, []string{"mgr", "osd-provision", "config", "csi-users", "nodedaemon"}},
-		{"the clients' mon endpoints", clients, changed, []string{"mon"}, []string{"mgr", "osd-provision", "config", "csi-users", "nodedaemon"}},
-		{"a prepare Job ends", job, func(o client.Object) { o.(*batchv1.Job).Status.Succeeded = 1 }, []string{"osd-provision"}, []string{"mon", "disruption"}},
-		{"a node is cordoned", node, func(o client.Object) { o.(*corev1.Node).Spec.Unschedulable = true }, []string{"disruption"}, []string{"osd-settings", "config", "csi-users"}},
-		{"a node's kubelet reports", node, func(o client.Object) {
-			o.(*corev1.Node).Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, LastHeartbeatTime: metav1.Now()}}
-		}, nil, []string{"disruption", "osd-settings", "osd-provision", "nodedaemon", "config", "csi-users"}},
-		{"a mon's pod moves", monPod, func(o client.Object) { o.(*corev1.Pod).Spec.NodeName = "n2" }, []string{"mon", "nodedaemon"}, []string{"csi-users", "config", "osd-settings"}},
-		{"a mon's pod starts", monPod, func(o client.Object) { o.(*corev1.Pod).Status.Phase = corev1.PodRunning }, nil, []string{"nodedaemon"}},
-		{"a mon's pod is evicted", monPod, func(o client.Object) { o.(*corev1.Pod).Status.Phase = corev1.PodFailed }, []string{"nodedaemon"}, nil},
-		{"a mon's address", monService, func(o client.Object) { o.(*corev1.Service).Spec.ClusterIP = "10.96.0.1" }, []string{"mon"}, []string{"mgr", "osd", "csi-users"}},
-		{"the list of mons", endpoints, func(o client.Object) { o.(*corev1.ConfigMap).Data = map[string]string{"data": "a=1"} }, []string{"csi-users", "mon"}, []string{"osd-settings"}},
-		{"a node's report", report, func(o client.Object) { o.(*corev1.ConfigMap).Data = map[string]string{"status": "x"} }, []string{"osd", "osd-provision", "osd-replacements"}, []string{"mon", "csi-users"}},
-		{"a ConfigMap of a user", foreign, func(o client.Object) { o.(*corev1.ConfigMap).Data = map[string]string{"a": "b"} }, nil, []string{"mon", "osd", "csi-users", "osd-replacements"}},
+		{
+			name:   "the identity of the cluster",
+			old:    identity,
+			change: editData,
+			must:   []string{"cluster", "mon", "mgr", "osd", "osd-provision", "config", "csi-users", "nodedaemon"},
+		},
+		{
+			name:    "the key of a mgr",
+			old:     mgrKey,
+			change:  editData,
+			must:    []string{"mgr"},
+			mustNot: []string{"mon", "osd", "osd-provision", "config", "csi-users", "nodedaemon"},
+		},
+		{
+			name:    "the dashboard's password",
+			old:     password,
+			change:  editData,
+			must:    []string{"mgr"},
+			mustNot: []string{"mon", "osd-provision", "config", "csi-users", "nodedaemon"},
+		},
+		{
+			name:    "the key of a CSI user",
+			old:     csiKey,
+			change:  editData,
+			must:    []string{"csi-users"},
+			mustNot: []string{"mon", "mgr", "osd-provision", "config", "nodedaemon"},
+		},
+		{
+			name:    "the key that OSDs are made with",
+			old:     bootstrap,
+			change:  editData,
+			must:    []string{"osd-provision"},
+			mustNot: []string{"mon", "mgr", "config", "csi-users", "nodedaemon"},
+		},
+		{
+			name:    "the record of settings",
+			old:     record,
+			change:  editData,
+			must:    []string{"config"},
+			mustNot: []string{"mon", "mgr", "osd-provision", "csi-users", "nodedaemon"},
+		},
+		{
+			name:    "the key of crash collectors",
+			old:     crashKey,
+			change:  editData,
+			must:    []string{"nodedaemon"},
+			mustNot: []string{"mon", "mgr", "osd-provision", "config", "csi-users"},
+		},
+		{
+			name:    "the mons' keyring",
+			old:     monKey,
+			change:  editData,
+			must:    []string{"cluster", "mon"},
+			mustNot: []string{"mgr", "osd-provision", "config", "csi-users", "nodedaemon"},
+		},
+		{
+			name:    "the clients' mon endpoints",
+			old:     clients,
+			change:  editData,
+			must:    []string{"mon"},
+			mustNot: []string{"mgr", "osd-provision", "config", "csi-users", "nodedaemon"},
+		},
+		{
+			name:    "a prepare Job ends",
+			old:     job,
+			change:  func(o client.Object) { o.(*batchv1.Job).Status.Succeeded = 1 },
+			must:    []string{"osd-provision"},
+			mustNot: []string{"mon", "disruption"},
+		},
+		{
+			name:    "a node is cordoned",
+			old:     node,
+			change:  func(o client.Object) { o.(*corev1.Node).Spec.Unschedulable = true },
+			must:    []string{"disruption"},
+			mustNot: []string{"osd-settings", "config", "csi-users"},
+		},
+		{
+			name: "a node's kubelet reports",
+			old:  node,
+			change: func(o client.Object) {
+				o.(*corev1.Node).Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, LastHeartbeatTime: metav1.Now()}}
+			},
+			mustNot: []string{"disruption", "osd-settings", "osd-provision", "nodedaemon", "config", "csi-users"},
+		},
+		{
+			name:    "a mon's pod moves",
+			old:     monPod,
+			change:  func(o client.Object) { o.(*corev1.Pod).Spec.NodeName = "n2" },
+			must:    []string{"mon", "nodedaemon"},
+			mustNot: []string{"csi-users", "config", "osd-settings"},
+		},
+		{
+			name:    "a mon's pod starts",
+			old:     monPod,
+			change:  func(o client.Object) { o.(*corev1.Pod).Status.Phase = corev1.PodRunning },
+			mustNot: []string{"nodedaemon"},
+		},
+		{
+			name:   "a mon's pod is evicted",
+			old:    monPod,
+			change: func(o client.Object) { o.(*corev1.Pod).Status.Phase = corev1.PodFailed },
+			must:   []string{"nodedaemon"},
+		},
+		{
+			name:    "a mon's address",
+			old:     monService,
+			change:  func(o client.Object) { o.(*corev1.Service).Spec.ClusterIP = "10.96.0.1" },
+			must:    []string{"mon"},
+			mustNot: []string{"mgr", "osd", "csi-users"},
+		},
+		{
+			name:    "the list of mons",
+			old:     endpoints,
+			change:  func(o client.Object) { o.(*corev1.ConfigMap).Data = map[string]string{"data": "a=1"} },
+			must:    []string{"csi-users", "mon"},
+			mustNot: []string{"osd-settings"},
+		},
+		{
+			name:    "a node's report",
+			old:     report,
+			change:  func(o client.Object) { o.(*corev1.ConfigMap).Data = map[string]string{"status": "x"} },
+			must:    []string{"osd", "osd-provision", "osd-replacements"},
+			mustNot: []string{"mon", "csi-users"},
+		},
+		{
+			name:    "a ConfigMap of a user",
+			old:     foreign,
+			change:  func(o client.Object) { o.(*corev1.ConfigMap).Data = map[string]string{"a": "b"} },
+			mustNot: []string{"mon", "osd", "csi-users", "osd-replacements"},
+		},
 	} {
 		t.Run(e.name, func(t *testing.T) {
 			now, ok := e.old.DeepCopyObject().(client.Object)
@@ -169,8 +364,9 @@ func TestWiring(t *testing.T) {
 			}
 			now.SetResourceVersion("2")
 			e.change(now)
+
 			if _, deployment := now.(*appsv1.Deployment); deployment {
-				// Watches look for the OSDs beside it.
+				// Some watches list the Deployments, so this one must be in the store.
 				stored, ok := now.DeepCopyObject().(client.Object)
 				if !ok {
 					t.Fatal("not an object")
@@ -180,6 +376,7 @@ func TestWiring(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			got := triggered(t, c, cl, e.old, now)
 			t.Logf("wakes %v", got)
 			var missing, wrong []string
@@ -188,13 +385,13 @@ func TestWiring(t *testing.T) {
 					missing = append(missing, n)
 				}
 			}
-			for _, n := range e.not {
+			for _, n := range e.mustNot {
 				if slices.Contains(got, n) {
 					wrong = append(wrong, n)
 				}
 			}
-			if diff := cmp.Diff([2][]string{}, [2][]string{missing, wrong}); diff != "" {
-				t.Errorf("triggered %v (-want +got):\n%s", got, diff)
+			if len(missing) > 0 || len(wrong) > 0 {
+				t.Errorf("triggered %v, want also %v, and not %v", got, missing, wrong)
 			}
 		})
 	}

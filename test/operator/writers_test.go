@@ -19,6 +19,8 @@ func TestNoControllerHoldsAWriteClient(t *testing.T) {
 			t.Errorf("%s can write to Kubernetes through %s; plan a kit action instead", d.Options.Name, field)
 		}
 	}
+
+	// The search itself must find a write client behind an interface and a pointer.
 	type nested struct{ write client.Writer }
 	if found := writeClients(reflect.ValueOf(struct{ ctl any }{&nested{write: nil}}), map[uintptr]bool{}); len(found) != 1 {
 		t.Errorf("the search finds %v in a controller with one write client", found)
