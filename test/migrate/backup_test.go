@@ -71,12 +71,14 @@ type backedUp struct {
 }
 
 func newBackedUp(t *testing.T) backedUp {
-	f := installed(t)
-	f.allCSI, f.writeCSI = true, true
+	f := withEveryKind(t)
+	f.allCSI = true
+	f.writeCSI = true
 	f.reconcile()
 	for line := range strings.Lines(applications) {
 		f.create(line)
 	}
+
 	f.patch(&corev1.Pod{ObjectMeta: meta("operator")}, `status: {phase: Running}`)
 	server := remote.Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return f.ceph, nil }}
 	b := backedUp{fixture: f, key: must(age.GenerateX25519Identity()), dir: t.TempDir(), keyFile: filepath.Join(t.TempDir(), "key")}
@@ -105,6 +107,7 @@ func (b backedUp) verify(file string) (string, error) {
 	return out.String(), err
 }
 
+// fails checks that err is one line that contains want.
 func (b backedUp) fails(err error, want string) {
 	b.T.Helper()
 	if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
@@ -112,6 +115,7 @@ func (b backedUp) fails(err error, want string) {
 	}
 }
 
+// contentsOf returns the objects of a backup, each as "Kind namespace/name" or "Kind name".
 func contentsOf(a *backup.Archive) (ids []string) {
 	for _, u := range a.Objects {
 		ids = append(ids, u.GetKind()+" "+strings.TrimPrefix(u.GetNamespace()+"/"+u.GetName(), "/"))
@@ -119,17 +123,22 @@ func contentsOf(a *backup.Archive) (ids []string) {
 	return ids
 }
 
+// One backup is written by hand. The test checks its contents, each way in which writing one can fail, and what verify says once the
+// cluster has changed.
 func TestBackupOfEveryKind(t *testing.T) {
 	b := newBackedUp(t)
 	ctx := t.Context()
 	b.check(config.SetKey("dm-crypt/osd/1/luks", []byte("first-passphrase")).Do(ctx, b.ceph))
 	b.check(config.SetKey("binary", []byte{0, 255}).Do(ctx, b.ceph))
+
+	// Writing a backup changes nothing in Kubernetes or Ceph.
 	revision := b.store.Revision()
 	b.ceph.takeChanges()
 	file := must(b.backUp("first"))
 	b.equal("changes", []any{revision, []string(nil)}, []any{b.store.Revision(), b.ceph.takeChanges()})
 	b.equal("mode", os.FileMode(0o600), must(os.Stat(file)).Mode())
 
+	// It has this cluster's objects with their UIDs and status, and nothing of other clusters.
 	a := must(backupcmd.Open(file, b.keyFile))
 	connection := get(b.fixture, &corev1.Secret{ObjectMeta: meta(objectstore.SecretName("my-store"))})
 	b.equal("has the address of the original's gateways", false, a.Find("Secret", ns, connection.Name) != nil)
@@ -154,6 +163,7 @@ func TestBackupOfEveryKind(t *testing.T) {
 			b.equal(u.GetKind()+" "+u.GetName(), fmt.Sprint(u.GetUID(), u.Object["status"]), fmt.Sprint(saved.GetUID(), saved.Object["status"]))
 		}
 	}
+
 	b.equal("missing", []string{}, slices.DeleteFunc(want, func(id string) bool { return slices.Contains(have, id) }))
 	for _, id := range have {
 		for _, unwanted := range []string{"other", "castellan-anchor", "-status", "disruption-budget", "/ceph-csi-config", "Service rook-ceph/rook-ceph-mgr"} {
@@ -162,13 +172,19 @@ func TestBackupOfEveryKind(t *testing.T) {
 			}
 		}
 	}
+
 	admin := must(auth.New(b.ceph).Get(ctx, "client.admin"))
-	b.equal("from Ceph", []any{operator.FSID, 3, 3, 1, []byte{0, 255}, true},
-		[]any{a.FSID, len(a.MonMap.Mons), len(a.OSDMap.OSDs), len(a.FSMap.Filesystems), a.ConfigKeys["binary"], strings.Contains(a.Auth, admin.Keyring().Reveal())})
+	b.equal("fsid", operator.FSID, a.FSID)
+	b.equal("mons", 3, len(a.MonMap.Mons))
+	b.equal("OSDs", 3, len(a.OSDMap.OSDs))
+	b.equal("filesystems", 1, len(a.FSMap.Filesystems))
+	b.equal("the binary config key", []byte{0, 255}, a.ConfigKeys["binary"])
+	b.equal("has the admin's keyring", true, strings.Contains(a.Auth, admin.Keyring().Reveal()))
 	if out, err := b.verify(file); err != nil || !strings.HasPrefix(out, "current: backup of rook-ceph/rook-ceph") {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("verify = %v: %s, want the backup to be current", err, out)
 	}
 
+	// verify notices an object that the API server would refuse in a restore.
 	b.store.Fail(func(verb, kind string, _ types.NamespacedName) error {
 		if verb == "create" && kind == "PersistentVolumeClaim" {
 			return errors.New("a label is required")
@@ -180,25 +196,32 @@ func TestBackupOfEveryKind(t *testing.T) {
 	}
 	b.store.Fail(nil)
 
+	// A backup is refused for an existing file, for a private key, and if any read fails. None of these leaves a file.
 	_, err := b.backUp("first")
 	b.fails(err, "exists, and a backup replaces no file")
 	_, err = backupcmd.Write(ctx, b.plugin, plugin.Target{Namespace: ns}, filepath.Join(b.dir, "x"), []string{b.key.String()})
 	b.equal("a private key as recipient", "--recipient must be a public key (age1...): create one with age-keygen -o KEYFILE", fmt.Sprint(err))
 	for _, kind := range []string{"Secret", "PersistentVolume", "PersistentVolumeClaim", "CephBlockPool", "ClientProfile", "VolumeSnapshot", "Namespace"} {
 		b.store.Fail(func(_, failing string, _ types.NamespacedName) error {
-			return map[bool]error{true: errors.New("etcd is slow")}[failing == kind]
+			if failing == kind {
+				return errors.New("etcd is slow")
+			}
+			return nil
 		})
 		_, err = b.backUp("partial")
 		b.fails(err, "etcd is slow")
 	}
+
 	b.store.Fail(nil)
 	for _, prefix := range []string{"auth export", "config-key dump", "config-key get", "mon dump", "osd dump", "fs dump"} {
 		b.ceph.Inject(cephtest.Fault{Prefix: prefix, Errno: 5, Times: 1})
 		_, err = b.backUp("partial")
 		b.fails(err, prefix)
 	}
+
 	b.equal("files", 1, len(must(os.ReadDir(b.dir))))
 
+	// verify lists what has changed since the backup.
 	b.check(config.SetKey("dm-crypt/osd/1/luks", []byte("second-passphrase")).Do(ctx, b.ceph))
 	b.check(auth.CreatePending("osd.1").Do(ctx, b.ceph))
 	b.create(`{apiVersion: v1, kind: Secret, metadata: {name: rook-ceph-osd-encryption-key-set-data-0, namespace: rook-ceph}, data: {dmcrypt-key: a2V5}}`)
@@ -220,6 +243,7 @@ func TestBackupOfEveryKind(t *testing.T) {
 	_, err = b.verify(file)
 	b.fails(err, "belongs to another cluster")
 
+	// A cluster that is being repaired, or has lost its identity or its list of mons, is not backed up.
 	b.patch(cluster(), `metadata: {annotations: {castellan.ceph.io/mon-repair: rebuild}}`)
 	_, err = b.backUp("partial")
 	b.fails(err, "finish the repair first")
@@ -233,6 +257,8 @@ func TestBackupOfEveryKind(t *testing.T) {
 	b.fails(err, "rook-ceph-mon-endpoints does not exist")
 }
 
+// The operator writes backups to the S3 bucket "vault": every hour, and soon after a change. The condition BackupCurrent says why if
+// it cannot.
 func TestScheduledBackups(t *testing.T) {
 	b := newBackedUp(t)
 	gateway := b.Gateway.(*rgwtest.Gateway)
@@ -243,15 +269,18 @@ func TestScheduledBackups(t *testing.T) {
 		}
 		return ""
 	}
-	// before is the condition at the time of the latest request.
+
+	// The gateway stores the uploads in files, after it has denied as many requests as refusals says.
 	var requests, refusals int
-	var before string
+	var conditionAtUpload string // the condition at the time of the latest request
 	files := map[string][]byte{}
 	gateway.Extensions = slices.Insert(gateway.Extensions, 0, func(r rgwtest.Request) *rgwtest.Response {
 		if r.Caller.ID != "backups" {
 			return nil
 		}
-		if requests, before = requests+1, condition(); refusals > 0 {
+		requests++
+		conditionAtUpload = condition()
+		if refusals > 0 {
 			refusals--
 			return rgwtest.Fail(http.StatusForbidden, "AccessDenied", "")
 		}
@@ -261,6 +290,7 @@ func TestScheduledBackups(t *testing.T) {
 		files[r.Key] = r.Body
 		return rgwtest.OK("")
 	})
+
 	settings := &corev1.Secret{ObjectMeta: meta("backup"), Data: map[string][]byte{
 		"bucket": []byte("vault"), "prefix": []byte("/site/"), "recipients": []byte(b.key.Recipient().String()),
 		"AWS_ACCESS_KEY_ID": []byte("BACKUPS"), "AWS_SECRET_ACCESS_KEY": []byte("s3-secret"),
@@ -269,48 +299,58 @@ func TestScheduledBackups(t *testing.T) {
 		settings.Data[key] = []byte(value)
 		b.check(b.Client.Update(t.Context(), settings))
 	}
-	// after runs the operator after a pause, and checks the number of backups and the condition.
-	after := func(pause time.Duration, count int, want string) {
+
+	// expectAfter runs the operator after a pause, and checks the number of backups and a part of the condition. If want is "",
+	// there must be no condition.
+	expectAfter := func(pause time.Duration, count int, want string) {
 		t.Helper()
 		b.now = b.now.Add(pause)
 		b.reconcile()
-		conditions, got := get(b.fixture, cluster()).Status.Conditions, condition()
-		if len(files) != count || !strings.Contains(got, want) || want == "" && got != "" || strings.Contains(got, "AGE-SECRET") {
+		conditions := get(b.fixture, cluster()).Status.Conditions
+		got := condition()
+		unexpectedCondition := want == "" && got != ""
+		leaksKey := strings.Contains(got, "AGE-SECRET")
+		if len(files) != count || !strings.Contains(got, want) || unexpectedCondition || leaksKey {
 			t.Fatalf("%d backups and %q, want %d and %q", len(files), got, count, want)
 		}
 		if !cephv1.IsConditionTrue(conditions, "Ready") {
 			t.Fatalf("the cluster is not ready: %+v", cephv1.FindCondition(conditions, "Ready"))
 		}
 	}
-	// The claim of the fixture belongs to no device set.
+
+	// The fixture's PVC set-data-0 belongs to no device set in the spec.
 	b.check(b.Client.Delete(t.Context(), &corev1.PersistentVolumeClaim{ObjectMeta: meta("set-data-0")}))
-	after(0, 0, "")
+	expectAfter(0, 0, "")
+
+	// The settings are corrected one mistake at a time.
 	b.patch(cluster(), `spec: {backup: {secretName: backup}}`)
-	after(0, 0, "False InvalidBackupSettings: no backup is written: Secret backup does not exist")
+	expectAfter(0, 0, "False InvalidBackupSettings: no backup is written: Secret backup does not exist")
 	b.check(b.Client.Create(t.Context(), settings))
-	after(0, 0, "lacks the key endpoint")
+	expectAfter(0, 0, "lacks the key endpoint")
 	set("endpoint", "http://rook-ceph-rgw-my-store.rook-ceph.svc.cluster.local")
-	after(0, 0, "has the endpoint of CephObjectStore my-store")
+	expectAfter(0, 0, "has the endpoint of CephObjectStore my-store")
 	set("endpoint", "https://s3.example.com")
 	set("recipients", b.key.String())
-	after(0, 0, "must have only public keys")
+	expectAfter(0, 0, "must have only public keys")
 	set("recipients", b.key.Recipient().String())
+
+	// The first backup is written at the third attempt.
 	refusals = 2
 	written := "True BackupWritten: Secrets in other namespaces, such as volumes' passphrases, are not backed up; " +
 		"the latest backup is s3://vault/site/rook-ceph/" + operator.FSID + "/2026"
-	after(0, 1, written)
-	b.fails(errors.New(before), "False BackupFailed: cannot write to bucket vault at s3.example.com: the gateway answers AccessDenied; there is no backup yet")
+	expectAfter(0, 1, written)
+	b.fails(errors.New(conditionAtUpload), "False BackupFailed: cannot write to bucket vault at s3.example.com: the gateway answers AccessDenied; there is no backup yet")
 
 	a := must(backup.Read(bytes.NewReader(slices.Collect(maps.Values(files))[0]), b.key))
 	b.equal("omitted", []string{"Secret app/passphrase", "Secret app/provisioner", "Secret app/s3", "Secret app/stage"}, a.Omitted)
 	b.equal("Secrets of other namespaces", false, slices.ContainsFunc(contentsOf(a), func(id string) bool { return strings.HasPrefix(id, "Secret app/") }))
 
+	// The next one is due after an hour.
 	requests = 0
-	after(30*time.Minute, 1, written)
+	expectAfter(30*time.Minute, 1, written)
 	b.equal("requests in a steady state", 0, requests)
-	after(30*time.Minute, 2, written)
-	b.Sim.AddDisk("node1", "sdc")
-	b.patch(cluster(), `metadata: {annotations: {castellan.ceph.io/rescan: "1"}}`)
+	expectAfter(30*time.Minute, 2, written)
+
 	// follows checks that the newest backup is current a minute after a change.
 	follows := func(change string) {
 		t.Helper()
@@ -323,6 +363,9 @@ func TestScheduledBackups(t *testing.T) {
 			t.Errorf("after %s: %v: %s", change, err, out)
 		}
 	}
+
+	b.Sim.AddDisk("node1", "sdc")
+	b.patch(cluster(), `metadata: {annotations: {castellan.ceph.io/rescan: "1"}}`)
 	follows("a new OSD")
 	b.patch(cluster(), `spec: {mon: {count: 5, allowMultiplePerNode: true}}`)
 	follows("new mons")
@@ -330,10 +373,13 @@ func TestScheduledBackups(t *testing.T) {
 	follows("a new key")
 	b.patch(cluster(), `spec: {skipUpgradeChecks: true}`)
 	follows("an edit of a spec")
+
+	// A failed upload and a failed read are each reported, and tried again.
 	count := len(files)
 	refusals = 1
-	after(time.Hour, count+1, written)
-	b.fails(errors.New(before), "AccessDenied; the latest backup is from 2026")
+	expectAfter(time.Hour, count+1, written)
+	b.fails(errors.New(conditionAtUpload), "AccessDenied; the latest backup is from 2026")
+
 	failures := 1
 	b.store.Fail(func(_, kind string, _ types.NamespacedName) error {
 		if kind != "VolumeSnapshot" || failures == 0 {
@@ -342,15 +388,15 @@ func TestScheduledBackups(t *testing.T) {
 		failures--
 		return errors.New("etcd is slow")
 	})
-	after(time.Hour, count+2, written)
-	b.fails(errors.New(before), "False BackupFailed: cannot collect a backup: listing objects of kind VolumeSnapshot: etcd is slow")
+	expectAfter(time.Hour, count+2, written)
+	b.fails(errors.New(conditionAtUpload), "False BackupFailed: cannot collect a backup: listing objects of kind VolumeSnapshot: etcd is slow")
 
 	// A paused cluster gets no backups, and the alert follows the condition.
 	b.patch(cluster(), `metadata: {labels: {ceph.rook.io/do-not-reconcile: "true"}}`)
-	after(time.Hour, count+2, "False ReconcileSkipped: no backup is written")
+	expectAfter(time.Hour, count+2, "False ReconcileSkipped: no backup is written")
 	b.patch(cluster(), `metadata: {labels: {ceph.rook.io/do-not-reconcile: null}}`)
-	after(0, count+3, written)
+	expectAfter(0, count+3, written)
 
 	b.patch(cluster(), `spec: {backup: null}`)
-	after(time.Hour, count+3, "")
+	expectAfter(time.Hour, count+3, "")
 }

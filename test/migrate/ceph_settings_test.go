@@ -15,8 +15,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/statustest"
 )
 
+// The operator adds the final newline that rook-config-override lacks. While the file has a syntax error, it restarts no daemon,
+// even for an edit.
 func TestOverrideThatCephCannotParse(t *testing.T) {
-	f := newFixture(t, nil)
+	f := newFixture(t)
 	f.Core("sdb")
 	f.patch(configMap(podspec.ConfigOverride), `data: {config: "[global]\na = b"}`)
 	f.reconcile()
@@ -36,7 +38,7 @@ func TestOverrideThatCephCannotParse(t *testing.T) {
 }
 
 func TestClusterSettingsReachTheSameObjectsAsInRook(t *testing.T) {
-	f := newFixture(t, nil)
+	f := newFixture(t)
 	f.Core("sdb")
 	f.File()
 	f.adopt()
@@ -54,7 +56,7 @@ func TestClusterSettingsReachTheSameObjectsAsInRook(t *testing.T) {
 }
 
 func TestCheckNamesCephSettingsThatDiffer(t *testing.T) {
-	f := installed(t)
+	f := withEveryKind(t)
 	f.patch(cluster(), `spec: {storage: {fullRatio: 0.97}, cephConfig: {mds: {mds cache memory limit: 8G}},
   healthCheck: {livenessProbe: {mon: {probe: {exec: {command: [x]}}}}}}`)
 	f.patch(&cephv1.CephFilesystem{ObjectMeta: meta("myfs")}, `spec: {metadataServer: {resources: {limits: {memory: 1Gi}}},

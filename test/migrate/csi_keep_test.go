@@ -16,22 +16,32 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin/migrate"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
+
+// These tests adopt the Drivers of ceph-csi-operator. Where a Driver's pods differ from its spec, adoption changes the spec, so that
+// the next pods do what the current ones do.
 
 func adoptedDriver() *csiv1.Driver { return &csiv1.Driver{ObjectMeta: meta(rbdDriver)} }
 func adoptedController() *appsv1.Deployment {
 	return &appsv1.Deployment{ObjectMeta: meta(rbdDriver + "-ctrlplugin")}
 }
 
-// withDriver returns a Driver of ceph-csi-operator. The specs are patched, and the workloads have the edits.
-func withDriver(t *testing.T, defaults, spec string, edits ...string) *fixture {
-	f := newFixture(t, nil)
+// driverSetup says how an RBD Driver differs from the usual one.
+type driverSetup struct {
+	// defaults and spec are patches of the OperatorConfig's driverSpecDefaults and of the Driver's spec. They do not reach the pods.
+	defaults, spec string
+	// podEdits are pairs of old and new text for the manifest of the Driver's workloads.
+	podEdits []string
+}
+
+// withDriver returns Rook with an RBD Driver that ceph-csi-operator runs, and no CephCluster.
+func withDriver(t *testing.T, setup driverSetup) *fixture {
+	f := newFixture(t)
 	f.install("operator")
-	f.Driver("ceph-csi-", edits...)
-	f.patch(&csiv1.OperatorConfig{ObjectMeta: meta(csiv1.OperatorConfigDefaultName)}, "spec: {driverSpecDefaults: {"+defaults+"}}")
-	f.patch(adoptedDriver(), "spec: {"+spec+"}")
+	f.Driver("ceph-csi-", setup.podEdits...)
+	f.patch(&csiv1.OperatorConfig{ObjectMeta: meta(csiv1.OperatorConfigDefaultName)}, "spec: {driverSpecDefaults: {"+setup.defaults+"}}")
+	f.patch(adoptedDriver(), "spec: {"+setup.spec+"}")
 	return f
 }
 
@@ -51,13 +61,16 @@ func (f *fixture) renewDriverPods() string {
 func TestAdoptedDriverKeepsWhatItsPodsDo(t *testing.T) {
 	const storageNodes = `affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution:
   {nodeSelectorTerms: [{matchExpressions: [{key: role, operator: In, values: [storage]}]}]}}}`
+	// flag returns the edit that adds an argument to the controller's plugin.
 	flag := func(arg string) []string {
 		return []string{"- --controllerserver=true", "- --controllerserver=true\n            - " + arg}
 	}
+
 	for name, c := range map[string]struct {
 		defaults, spec string
 		pods           []string
-		kept           string
+		// kept is what the check must announce as the change to the Driver's spec.
+		kept string
 	}{
 		"nothing was ignored":             {},
 		"the pod network":                 {defaults: "controllerPlugin: {hostNetwork: true}", kept: "controllerPlugin.hostNetwork: false"},
@@ -75,7 +88,7 @@ func TestAdoptedDriverKeepsWhatItsPodsDo(t *testing.T) {
 		"the former built-in versions": {defaults: "imageSet: null", kept: `imageSet: {"name":"rook-csi-images-` + rbdDriver + `"}`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := withDriver(t, c.defaults, c.spec, c.pods...)
+			f := withDriver(t, driverSetup{defaults: c.defaults, spec: c.spec, podEdits: c.pods})
 			r := f.report()
 			f.equal("predicted restarts", 0, len(r.Restarts))
 			if c.kept == "" {
@@ -94,23 +107,28 @@ func TestAdoptedDriverKeepsWhatItsPodsDo(t *testing.T) {
 }
 
 func TestCheckNamesWhatADriverCannotKeep(t *testing.T) {
-	f := withDriver(t, "nodePlugin: {annotations: {team: a}}", "", "hostPID: true", "hostPID: true\n      nodeSelector: {role: storage}")
+	f := withDriver(t, driverSetup{
+		defaults: "nodePlugin: {annotations: {team: a}}",
+		podEdits: []string{"hostPID: true", "hostPID: true\n      nodeSelector: {role: storage}"},
+	})
 	const changes = "annotation team is set to a; nodeSelector is removed"
 	f.expectText("the check", fmt.Sprint(f.report().Unsupported), changes)
 	f.reconcile()
 	f.equal("what the next pods do differently", changes, f.renewDriverPods())
 }
 
+// Adoption keeps the controller off the host network, as its pods were. An edit of the Driver afterwards still applies.
 func TestEditsAfterTheAdoptionApply(t *testing.T) {
-	f := withDriver(t, "controllerPlugin: {hostNetwork: true}", "")
+	f := withDriver(t, driverSetup{defaults: "controllerPlugin: {hostNetwork: true}"})
 	f.reconcile()
 	f.patch(adoptedDriver(), "spec: {controllerPlugin: {hostNetwork: true}}")
 	f.reconcile()
 	f.equal("the host network", true, get(f, adoptedController()).Spec.Template.Spec.HostNetwork)
 }
 
+// The pods lack the Driver's clusterName because their workloads are paused. Adoption must not remove it from the spec.
 func TestPausedWorkloadsUndoNoEdit(t *testing.T) {
-	f := withDriver(t, "", "clusterName: east")
+	f := withDriver(t, driverSetup{spec: "clusterName: east"})
 	const pause = `metadata: {labels: {` + names.DoNotReconcileLabel + `: "true"}}`
 	f.patch(adoptedController(), pause)
 	f.patch(newNodePlugin(), pause)
@@ -118,19 +136,21 @@ func TestPausedWorkloadsUndoNoEdit(t *testing.T) {
 	f.equal("the Driver's clusterName", new("east"), get(f, adoptedDriver()).Spec.ClusterName)
 }
 
+// The chart's image set has a newer ceph-csi than the pods. Adoption pins the running version until the user removes the pin.
 func TestAdoptedDriverChangesItsVersionInAStepOfItsOwn(t *testing.T) {
 	var f *fixture
 	kittest.Run(t, takeoverScenario(func() *kittest.World {
-		f = withDriver(t, "", "", "- --controllerserver=true", "- --controllerserver=true\n            - --setmetadata=true")
+		f = withDriver(t, driverSetup{podEdits: []string{"- --controllerserver=true", "- --controllerserver=true\n            - --setmetadata=true"}})
 		f.patch(configMap(former.ChartImageSet), `data: {plugin: "quay.io/cephcsi/cephcsi:v3.18.1"}`)
 		w := f.takeoverWorld()
-		w.Check = nil
+		w.Check = nil // its rules are for the pods that Rook runs itself
 		return w
 	}))
+
 	plugin := func() corev1.Container { return get(f, adoptedController()).Spec.Template.Spec.Containers[0] }
 	f.equal("the image after the switch", "quay.io/cephcsi/cephcsi:v3.16.0", plugin().Image)
 	f.expectText("the conditions", fmt.Sprint(get(f, adoptedDriver()).Status.Conditions), "change spec.imageSet", "older than ceph-csi v3.17")
-	f.expectText("the operator's values", fmt.Sprint(must(migrate.Read(t.Context(), f.Client, ns, true)).Values()), "cephcsi:v3.16.0")
+	f.expectText("the operator's values", fmt.Sprint(f.installation().Values()), "cephcsi:v3.16.0")
 
 	f.patch(adoptedDriver(), "spec: {imageSet: null}")
 	f.reconcile()
@@ -138,10 +158,11 @@ func TestAdoptedDriverChangesItsVersionInAStepOfItsOwn(t *testing.T) {
 	f.equal("it gets a flag that it no longer has", false, slices.Contains(plugin().Args, "--setmetadata=true"))
 }
 
+// With ROOK_CREATE_CSI_OPERATOR_RESOURCES=false, the operator creates no ClientProfile, and does not need the CRDs.
 func TestWithoutCSIResources(t *testing.T) {
 	for name, installed := range map[string]bool{"with the CRDs": true, "without the CRDs": false} {
 		t.Run(name, func(t *testing.T) {
-			f := newFixture(t, nil)
+			f := newFixture(t)
 			f.Core("sdb")
 			f.Block()
 			f.File()
@@ -150,6 +171,7 @@ func TestWithoutCSIResources(t *testing.T) {
 				f.patch(p, "metadata: {finalizers: null}")
 				f.check(f.Client.Delete(t.Context(), p))
 			}
+
 			f.operatorSettings = map[string]string{"ROOK_CREATE_CSI_OPERATOR_RESOURCES": "false"}
 			f.store.Fail(func(_, kind string, _ types.NamespacedName) error {
 				if !installed && (strings.HasPrefix(kind, "ClientProfile") || strings.HasPrefix(kind, "CephConnection")) {
@@ -170,7 +192,7 @@ func TestWithoutCSIResources(t *testing.T) {
 }
 
 func TestConnectionThatIsNoLongerUpdatedIsReported(t *testing.T) {
-	f := newFixture(t, nil)
+	f := newFixture(t)
 	f.Core("sdb")
 	f.reconcile()
 	f.operatorSettings = map[string]string{"ROOK_CREATE_CSI_OPERATOR_RESOURCES": "false"}

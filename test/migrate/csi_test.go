@@ -36,6 +36,9 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/operator"
 )
 
+// Rook 1.17 and older run the CSI pods themselves, without a Driver. The takeover replaces those pods, the "old" ones, with the "new" ones
+// of a Driver that has the same settings.
+
 const rbdDriver = ns + ".rbd.csi.ceph.com"
 
 // takeoverControllers are in the worst order: each runs before the one that it has to wait for.
@@ -46,15 +49,17 @@ func newNodePlugin() *appsv1.DaemonSet {
 	return &appsv1.DaemonSet{ObjectMeta: meta(rbdDriver + "-nodeplugin")}
 }
 
-// withPlugin returns Rook with the RBD plugin of 1.17, and no CephCluster.
-func withPlugin(t *testing.T, edits ...string) *fixture {
-	f := newFixture(t, nil)
+// withRooksPlugin returns Rook with the RBD plugin of 1.17, and no CephCluster. edits are pairs of old and new text for the plugin's
+// manifest.
+func withRooksPlugin(t *testing.T, edits ...string) *fixture {
+	f := newFixture(t)
 	f.install("operator")
 	f.PluginConfig("10.0.0.1:6789")
 	f.Plugin("rbd", edits...)
 	return f
 }
 
+// has reports whether obj exists, and reads it into itself if so.
 func (f *fixture) has(obj client.Object) bool {
 	return must(kube.Get(f.T.Context(), f.Client, client.ObjectKeyFromObject(obj), obj))
 }
@@ -72,6 +77,9 @@ func (f *fixture) expectText(what, got string, want ...string) {
 	}
 }
 
+// rooksLeases is the number of Leases that the old pods of the RBD driver hold.
+const rooksLeases = 4
+
 // takeoverWorld runs only the controllers of a takeover, and checks its order after every effect.
 func (f *fixture) takeoverWorld() *kittest.World {
 	w := &kittest.World{Start: f.now, Time: f.store.Clock, Env: kit.Env{Client: operator.AsCached(f.Client, operator.Cache(f.T, ns)), Live: f.Client}}
@@ -85,11 +93,12 @@ func (f *fixture) takeoverWorld() *kittest.World {
 		}
 		w.Drivers = append(w.Drivers, func(env kit.Env) kittest.Runner { return kittest.RunnerOf(d, env) })
 	}
+
 	w.Check = func(context.Context, kit.Effect) error {
 		switch oldRuns := f.has(oldNodePlugin()); {
 		case oldRuns && f.has(newNodePlugin()):
 			return errors.New("want one node plugin, and there are two")
-		case oldRuns && f.heldLeases() < 4:
+		case oldRuns && f.heldLeases() < rooksLeases:
 			return errors.New("want the Leases to stay while their holders run")
 		case !oldRuns && !f.has(configMap("ceph-csi-config")):
 			return errors.New("want the configuration to be copied before the old pods stop")
@@ -111,6 +120,7 @@ func takeoverScenario(world func() *kittest.World) kittest.Scenario {
 	}
 }
 
+// takeOver runs the controllers of a takeover until they have nothing left to do.
 func (f *fixture) takeOver() {
 	f.T.Helper()
 	_, err := kittest.Play(f.T, takeoverScenario(f.takeoverWorld), 0, kittest.Before)
@@ -124,22 +134,33 @@ func (f *fixture) expectTakenOver() {
 	f.equal("what the new node plugin lacks", "", f.Lacks(&get(f, newNodePlugin()).Spec.Template.Spec))
 }
 
+// kittest.Run repeats the takeover with a crash at every effect.
 func TestInterruptedTakeoverContinues(t *testing.T) {
 	var f *fixture
 	kittest.Run(t, takeoverScenario(func() *kittest.World {
-		f = withPlugin(t)
+		f = withRooksPlugin(t)
 		return f.takeoverWorld()
 	}))
 	f.expectTakenOver()
 }
 
+// Every setting of Rook's plugin is changed from its default, and must reach the Driver.
 func TestTakeoverKeepsTheSettings(t *testing.T) {
 	const name = "east.rbd.csi.ceph.com"
-	f := withPlugin(t, rbdDriver, name, "/var/lib/kubelet", "/var/lib/k0s/kubelet", "2m30s", "1m", "2m17s", "3m", "v5.2.0", "v4.0.1",
+	f := withRooksPlugin(t,
+		// Each line has a text of the plugin's manifest, and its replacement.
+		rbdDriver, name,
+		"/var/lib/kubelet", "/var/lib/k0s/kubelet",
+		"2m30s", "1m", // the gRPC timeout
+		"2m17s", "3m", // the lease duration
+		"v5.2.0", "v4.0.1", // the provisioner's image
 		"attachRequired: true, fsGroupPolicy: File", "attachRequired: false, fsGroupPolicy: None",
-		"[--v=0,", "[--v=3,", "contains:", "team: a, contains:", "{path: /lib/modules}", "{path: /run/modules}",
+		"[--v=0,", "[--v=3,",
+		"contains:", "team: a, contains:", // a label
+		"{path: /lib/modules}", "{path: /run/modules}",
 		"{type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}", "{type: OnDelete}",
-		"--feature-gates=CSIVolumeGroupSnapshot", "--enable-volume-group-snapshots", "DataSource=false", "DataSource=true",
+		"--feature-gates=CSIVolumeGroupSnapshot", "--enable-volume-group-snapshots",
+		"DataSource=false", "DataSource=true",
 		"- --nodeserver=true", "- --nodeserver=true\n            - --domainlabels=zone,rack",
 		"- --controllerserver=true", "- --controllerserver=true\n            - --setmetadata=true\n            - --clustername=prod",
 		"- name: driver-registrar", "- {name: liveness-prometheus, args: [--metricsport=9080]}\n        - name: driver-registrar",
@@ -170,10 +191,12 @@ func TestTakeoverKeepsTheSettings(t *testing.T) {
     containerExtraArgs: {csi-rbdplugin: [--setmetadata=true], csi-snapshotter: [--enable-volume-group-snapshots=true],
       csi-provisioner: [--feature-gates=HonorPVReclaimPolicy=true, --feature-gates=CrossNamespaceVolumeDataSource=true]}}}`), &want))
 	f.equal("the Driver", want, get(f, &csiv1.Driver{ObjectMeta: meta(name)}).Spec)
+
 	cephfs := get(f, &csiv1.Driver{ObjectMeta: meta(ns + ".cephfs.csi.ceph.com")}).Spec
 	f.equal("CephFS", "kernel volumeGroupSnapshot", fmt.Sprintf("%s %s", cephfs.CephFsClientType, cephfs.SnapshotPolicy))
 	get(f, &appsv1.DaemonSet{ObjectMeta: meta(ns + ".nfs.csi.ceph.com-nodeplugin")})
 	f.expectText("the controller", get(f, &appsv1.Deployment{ObjectMeta: meta(name + "-ctrlplugin")}).String(), "cephcsi:v3.14.2", "provisioner:v4.0.1")
+
 	now := get(f, registered.DeepCopy())
 	registered.Spec.PodInfoOnMount = new(true) // as on a new cluster, now that the pods are no longer Rook's
 	f.equal("the CSIDriver", []any{registered.UID, registered.Spec}, []any{now.UID, now.Spec})
@@ -181,15 +204,16 @@ func TestTakeoverKeepsTheSettings(t *testing.T) {
 }
 
 func TestTakeoverUsesTheChartsImagesIfTheyAreTheSame(t *testing.T) {
-	f := withPlugin(t)
+	f := withRooksPlugin(t)
 	images := must(former.ReadPlugins(t.Context(), f.Client, ns)).Images()
 	f.check(f.Client.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: meta(former.ChartImageSet), Data: images}))
 	f.takeOver()
 	f.equal("the image set", former.ChartImageSet, get(f, &csiv1.Driver{ObjectMeta: meta(rbdDriver)}).Spec.ImageSet.Name)
 }
 
+// If the user has created the Driver, the takeover uses it as it is.
 func TestUsersDriverTakesOver(t *testing.T) {
-	f := withPlugin(t)
+	f := withRooksPlugin(t)
 	f.create(`{apiVersion: v1, kind: ServiceAccount, metadata: {name: mine, namespace: rook-ceph}}`)
 	f.create(`{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: ` + rbdDriver + `, namespace: rook-ceph},
   spec: {nodePlugin: {serviceAccountName: mine}, controllerPlugin: {serviceAccountName: mine}}}`)
@@ -197,6 +221,7 @@ func TestUsersDriverTakesOver(t *testing.T) {
 	f.expectTakenOver()
 	f.equal("the ServiceAccount", "mine", get(f, newNodePlugin()).Spec.Template.Spec.ServiceAccountName)
 
+	// A later run leaves the Lease of a new pod alone.
 	f.create(`{apiVersion: v1, kind: Pod, metadata: {name: new, namespace: rook-ceph, labels: {app: ` + rbdDriver + `-ctrlplugin}}}`)
 	f.patch(&coordinationv1.Lease{ObjectMeta: meta("rook-ceph-rbd-csi-ceph-com")}, "spec: {holderIdentity: new}")
 	f.check(f.Client.Delete(t.Context(), newNodePlugin()))
@@ -208,11 +233,13 @@ func TestUsersDriverTakesOver(t *testing.T) {
 func TestTakeoverAfterRookHasRunAgain(t *testing.T) {
 	for name, annotations := range map[string]string{"CSIDriver kept": "{}", "CSIDriver rewritten": "null"} {
 		t.Run(name, func(t *testing.T) {
-			f := withPlugin(t)
+			f := withRooksPlugin(t)
 			again := oldNodePlugin()
 			again.Spec = get(f, oldNodePlugin()).Spec
 			f.takeOver()
 			first := get(f, newNodePlugin()).UID
+
+			// Rook creates its node plugin again.
 			f.check(f.Client.Create(t.Context(), again))
 			f.patch(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: rbdDriver}}, "metadata: {annotations: "+annotations+"}")
 
@@ -230,15 +257,17 @@ func TestTakeoverAfterRookHasRunAgain(t *testing.T) {
 	}
 }
 
+// A plugin with Rook's names that mounts another ConfigMap than Rook's was installed by someone else.
 func TestCephCSIOfTheSameNameIsLeftAlone(t *testing.T) {
-	f := withPlugin(t, "rook-ceph-csi-config", "upstream-config")
+	f := withRooksPlugin(t, "rook-ceph-csi-config", "upstream-config")
 	f.takeOver()
 	get(f, oldNodePlugin())
 	f.equal("Drivers", 0, len(list(f, &csiv1.Driver{})))
 }
 
+// An old node plugin's pod is on a lost node, so it never ends. The takeover waits for it until its deletion is overdue.
 func TestTakeoverWaitsForTheOldPods(t *testing.T) {
-	f := withPlugin(t)
+	f := withRooksPlugin(t)
 	template := get(f, oldNodePlugin()).Spec.Template
 	pod := &corev1.Pod{ObjectMeta: meta("old"), Spec: template.Spec}
 	pod.Labels = template.Labels
@@ -251,7 +280,7 @@ func TestTakeoverWaitsForTheOldPods(t *testing.T) {
 	f.now = get(f, pod).DeletionTimestamp.Add(-time.Hour)
 	f.takeOver()
 	f.equal("a new plugin beside a stopping pod", false, f.has(newNodePlugin()))
-	f.equal("Leases", 4, f.heldLeases())
+	f.equal("Leases", rooksLeases, f.heldLeases())
 
 	f.now = f.now.Add(time.Hour + time.Minute)
 	f.takeOver()
@@ -269,6 +298,7 @@ func (f *fixture) detachVolume() {
 	f.check(f.Client.Delete(f.T.Context(), &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "data"}}))
 }
 
+// Each case blocks the takeover. The check and the Driver must name the blocker, and the takeover must finish once it is resolved.
 func TestTakeoverBlockers(t *testing.T) {
 	type step = func(*fixture)
 	attach := func(attribute string) step { return func(f *fixture) { f.attachVolume(attribute) } }
@@ -279,45 +309,66 @@ func TestTakeoverBlockers(t *testing.T) {
 		selector := metav1.LabelSelector{MatchLabels: map[string]string{"app": app}}
 		return create(&networkingv1.NetworkPolicy{ObjectMeta: meta("allow-" + app), Spec: networkingv1.NetworkPolicySpec{PodSelector: selector}})
 	}
+
 	holder := &appsv1.DaemonSet{ObjectMeta: meta("csi-rbdplugin-holder-rook-ceph")}
 	account := &corev1.ServiceAccount{ObjectMeta: meta("rook-csi-rbd-plugin-sa")}
 	for name, c := range map[string]struct {
 		block, resolve step
 		named          string
 	}{
-		"nbd":             {attach("mounter: rbd-nbd"), (*fixture).detachVolume, "PersistentVolume data"},
-		"FUSE":            {attach("mounter: fuse"), (*fixture).detachVolume, "PersistentVolume data"},
-		"fallback to nbd": {attach(`tryOtherMounters: "true"`), remove(oldNodePlugin()), "PersistentVolume data"},
-		"without attachments": {func(f *fixture) {
-			f.attachVolume("mounter: fuse")
-			f.detachVolume()
-			f.patch(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: rbdDriver}}, "spec: {attachRequired: false}")
-			f.create(`{apiVersion: v1, kind: Pod, metadata: {namespace: shop, name: app}, spec: {volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}`)
-		}, remove(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "app"}}), "PersistentVolume data"},
-		"pod network": {func(f *fixture) {
-			template := get(f, oldNodePlugin()).Spec.Template
-			pod := &corev1.Pod{ObjectMeta: meta("outdated"), Spec: template.Spec}
-			pod.Labels = template.Labels
-			pod.Spec.HostNetwork = false
-			create(pod)(f)
-		}, remove(&corev1.Pod{ObjectMeta: meta("outdated")}), "not on the host network"},
-		"holder":         {create(holder), remove(holder), holder.Name},
-		"NetworkPolicy":  {allow("csi-rbdplugin-provisioner"), allow(rbdDriver + "-ctrlplugin"), "allow-csi-rbdplugin-provisioner"},
-		"ServiceAccount": {remove(account), create(account), account.Name},
-		"paused": {patch(oldNodePlugin(), `metadata: {labels: {ceph.rook.io/do-not-reconcile: "true"}}`),
-			patch(oldNodePlugin(), `metadata: {labels: null}`), "do-not-reconcile"},
-		"broken records": {patch(configMap(former.PluginConfigMap), `data: {csi-cluster-config-json: "["}`),
-			patch(configMap(former.PluginConfigMap), `data: {csi-cluster-config-json: "[]"}`), former.PluginConfigMap},
+		"nbd":             {block: attach("mounter: rbd-nbd"), resolve: (*fixture).detachVolume, named: "PersistentVolume data"},
+		"FUSE":            {block: attach("mounter: fuse"), resolve: (*fixture).detachVolume, named: "PersistentVolume data"},
+		"fallback to nbd": {block: attach(`tryOtherMounters: "true"`), resolve: remove(oldNodePlugin()), named: "PersistentVolume data"},
+		"without attachments": {
+			block: func(f *fixture) {
+				f.attachVolume("mounter: fuse")
+				f.detachVolume()
+				f.patch(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: rbdDriver}}, "spec: {attachRequired: false}")
+				f.create(`{apiVersion: v1, kind: Pod, metadata: {namespace: shop, name: app}, spec: {volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}`)
+			},
+			resolve: remove(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "app"}}),
+			named:   "PersistentVolume data",
+		},
+		"pod network": {
+			block: func(f *fixture) {
+				template := get(f, oldNodePlugin()).Spec.Template
+				pod := &corev1.Pod{ObjectMeta: meta("outdated"), Spec: template.Spec}
+				pod.Labels = template.Labels
+				pod.Spec.HostNetwork = false
+				create(pod)(f)
+			},
+			resolve: remove(&corev1.Pod{ObjectMeta: meta("outdated")}),
+			named:   "not on the host network",
+		},
+		"holder": {block: create(holder), resolve: remove(holder), named: holder.Name},
+		"NetworkPolicy": {
+			block:   allow("csi-rbdplugin-provisioner"),
+			resolve: allow(rbdDriver + "-ctrlplugin"),
+			named:   "allow-csi-rbdplugin-provisioner",
+		},
+		"ServiceAccount": {block: remove(account), resolve: create(account), named: account.Name},
+		"paused": {
+			block:   patch(oldNodePlugin(), `metadata: {labels: {ceph.rook.io/do-not-reconcile: "true"}}`),
+			resolve: patch(oldNodePlugin(), `metadata: {labels: null}`),
+			named:   "do-not-reconcile",
+		},
+		"broken records": {
+			block:   patch(configMap(former.PluginConfigMap), `data: {csi-cluster-config-json: "["}`),
+			resolve: patch(configMap(former.PluginConfigMap), `data: {csi-cluster-config-json: "[]"}`),
+			named:   former.PluginConfigMap,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := withPlugin(t)
+			f := withRooksPlugin(t)
 			c.block(f)
 			f.equal("the check passes", false, f.report().Ready)
 			f.expectText("the check", fmt.Sprintf("%#v", f.report()), c.named)
+
 			before := f.workloads()
 			f.takeOver()
 			f.equal("replaced", "", f.restarted(before))
 			f.expectText("the Driver's message", get(f, &csiv1.Driver{ObjectMeta: meta(rbdDriver)}).Status.Message, c.named)
+
 			c.resolve(f)
 			f.takeOver()
 			f.expectTakenOver()
@@ -325,8 +376,9 @@ func TestTakeoverBlockers(t *testing.T) {
 	}
 }
 
+// A failed read must be an error, and not count as "no blocker".
 func TestTakeoverNeedsEveryRead(t *testing.T) {
-	f := withPlugin(t)
+	f := withRooksPlugin(t)
 	f.attachVolume("mounter: rbd-nbd")
 	failure := errors.New("unavailable")
 	for _, unreadable := range []string{"ConfigMap", "DaemonSet", "Deployment", "CSIDriver", "Pod", "NetworkPolicy", "PersistentVolume", "VolumeAttachment"} {
@@ -337,8 +389,12 @@ func TestTakeoverNeedsEveryRead(t *testing.T) {
 	}
 }
 
+// The old and the new pods read different ConfigMaps. The one in use must follow the mons, also in a record that a user has written
+// by hand for the same cluster.
 func TestOldAndNewPodsFollowTheMons(t *testing.T) {
-	f := withPlugin(t)
+	f := withRooksPlugin(t)
+
+	// records describes each record of a ConfigMap as "clusterID/radosNamespace[mons] ".
 	records := func(name, key string) (summary string) {
 		file := must(clusterconfig.Parse(get(f, configMap(name)).Data[key]))
 		for _, id := range file.IDs() {
@@ -348,12 +404,15 @@ func TestOldAndNewPodsFollowTheMons(t *testing.T) {
 		}
 		return summary
 	}
+
+	// The nbd volume blocks the takeover.
 	f.attachVolume("mounter: rbd-nbd")
 	f.create(`{apiVersion: csi.ceph.io/v1, kind: CephConnection, metadata: {name: rook-ceph, namespace: rook-ceph}, spec: {monitors: [b]}}`)
 	for _, name := range []string{ns, "new"} {
 		f.create(`{apiVersion: csi.ceph.io/v1, kind: ClientProfile, spec: {cephConnectionRef: {name: rook-ceph}},
   metadata: {name: ` + name + `, namespace: rook-ceph, finalizers: [` + csiv1.ClientProfileFinalizer + `]}}`)
 	}
+
 	f.takeOver()
 	f.equal("the old pods' records", "rook-ceph/[b] by-hand/team[b] elsewhere/[192.0.2.1:6789] new/[b] ", records(former.PluginConfigMap, "csi-cluster-config-json"))
 
@@ -365,23 +424,26 @@ func TestOldAndNewPodsFollowTheMons(t *testing.T) {
 }
 
 func TestCheckAndValuesOfRooksPlugins(t *testing.T) {
-	f := withPlugin(t)
+	f := withRooksPlugin(t)
 	f.attachVolume("mounter: rbd")
 	f.patch(configMap("rook-ceph-operator-config"),
 		`data: {CSI_LOG_LEVEL: "0", ROOK_CSI_ENABLE_RBD: "true", ROOK_CSIADDONS_IMAGE: a, CSI_CEPHFS_KERNEL_MOUNT_OPTIONS: ms_mode=crc}`)
 	values := func(chart string) string {
-		return fmt.Sprint(must(must(migrate.Read(t.Context(), f.Client, ns, true)).ValuesOf(chart)))
+		return fmt.Sprint(must(f.installation().ValuesOf(chart)))
 	}
+
 	f.equal("workloads that restart", 2, len(f.report().Restarts))
 	f.expectText("the check", f.report().String(), "3 CSI_* and ROOK_CSI* keys")
 	f.expectText("the operator's values", values("rook-ceph"), "plugin:quay.io/cephcsi/cephcsi:v3.14.2", "cephFSKernelMountOptions:ms_mode=crc",
 		"checked:true", "csiServiceAccounts:[rook-csi-rbd-plugin-sa rook-csi-rbd-provisioner-sa]")
 	f.expectText("the drivers' values", values("ceph-csi-drivers"), "name:"+rbdDriver, "key:dedicated", "memory:512Mi", "cephfs:map[enabled:false]")
-	drivers := must(must(migrate.Read(t.Context(), f.Client, ns, true)).ValuesOf("ceph-csi-drivers"))
+
+	drivers := must(f.installation().ValuesOf("ceph-csi-drivers"))
 	file := t.TempDir() + "/values.yaml"
 	f.check(os.WriteFile(file, must(yaml.Marshal(drivers)), 0o600))
 	f.equal("what the chart says about them", "[]", fmt.Sprint(must(must(migrate.ReadValues([]string{file})).Check(t.Context(), ns)).Values))
 
+	// A CRD that still stores v1alpha1 is reported.
 	crd := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}}
 	crd.SetName("drivers.csi.ceph.io")
 	f.check(f.Client.Create(t.Context(), crd))
@@ -391,14 +453,17 @@ func TestCheckAndValuesOfRooksPlugins(t *testing.T) {
 }
 
 func TestAdoptedDriver(t *testing.T) {
-	f := newFixture(t, nil)
+	f := newFixture(t)
 	f.install("operator")
 	f.CSI()
+
+	// A restart of the node plugin would break this mount.
 	f.attachVolume("mounter: rbd-nbd")
 	f.equal("the check passes while the node plugin stays", true, f.report().Ready)
 	f.patch(configMap(former.ChartImageSet), `data: {registrar: "mirror/registrar:v1"}`)
 	f.equal("the check passes if it restarts", false, f.report().Ready)
 
+	// The controller's NetworkPolicy restricts only ingress, but keeps a rule for egress that the user adds.
 	policy := &networkingv1.NetworkPolicy{ObjectMeta: meta(rbdDriver + "-ctrlplugin")}
 	f.reconcile()
 	f.equal("a new policy", "[Ingress]", fmt.Sprint(get(f, policy).Spec.PolicyTypes))
@@ -411,7 +476,7 @@ func TestAdoptedDriver(t *testing.T) {
 func (f *fixture) keptCSIAccounts() []string {
 	needs.Download(f.T, "Helm", "../../hack/helm", "version")
 
-	values := must(migrate.Read(f.T.Context(), f.Client, ns, true)).Values()
+	values := f.installation().Values()
 	helm := exec.CommandContext(f.T.Context(), "../../hack/helm", "template", "../../deploy/charts/rook-ceph", "--namespace", ns, "--values=-",
 		"--set=crds.enabled=false,crds.csi=false,image.repository=castellan", "--api-versions=ceph.rook.io/v1/CephCluster", "--show-only=templates/rook-csi.yaml")
 	helm.Stdin = bytes.NewReader(must(yaml.Marshal(values)))
@@ -424,8 +489,9 @@ func (f *fixture) keptCSIAccounts() []string {
 	return strings.Split(string(out), "\n---\n")
 }
 
+// The operator's setting is the default. After the first round, the CephCluster's spec overrides it.
 func TestKernelMountOptionsOfTheOperator(t *testing.T) {
-	f := newFixture(t, nil)
+	f := newFixture(t)
 	f.Core("sdb")
 	f.File()
 	f.operatorSettings = map[string]string{"CSI_CEPHFS_KERNEL_MOUNT_OPTIONS": "noatime"}

@@ -20,9 +20,11 @@ import (
 
 // The table of daemon types must describe the Deployments that the operator renders for a cluster of every kind.
 func TestEveryDaemonHasARow(t *testing.T) {
-	f := installed(t)
+	f := withEveryKind(t)
 	f.reconcile()
-	f.patch(cluster(), `spec: {labels: {all: {rendered: "true"}}}`) // replaces Rook's pods
+
+	// A new label replaces Rook's pods with those that the operator renders. A row's Spec says where its owner takes labels.
+	f.patch(cluster(), `spec: {labels: {all: {rendered: "true"}}}`)
 	for _, kind := range child.Kinds() {
 		row := names.DaemonOfOwner(kit.KindOf(kind))
 		if row.Type == "" {
@@ -36,7 +38,10 @@ func TestEveryDaemonHasARow(t *testing.T) {
 			f.patch(owner, fields)
 		}
 	}
+
 	f.reconcile()
+
+	// Each rendered Deployment must match its row, and each row must have a Deployment.
 	unused := names.Daemons()
 	for _, d := range list(f, &appsv1.Deployment{}) {
 		pod := d.Spec.Template
@@ -57,9 +62,11 @@ func TestEveryDaemonHasARow(t *testing.T) {
 			}
 		}
 	}
+
 	f.equal("rows without a Deployment", []names.Daemon{}, unused)
 	f.expectReservedUsers()
 
+	// Each row's Spec must have the field "resources".
 	for _, kind := range child.Kinds() {
 		if row := names.DaemonOfOwner(kit.KindOf(kind)); row.Type != "" {
 			owner := map[string]any{}
@@ -71,12 +78,14 @@ func TestEveryDaemonHasARow(t *testing.T) {
 
 // expectReservedUsers checks that no CephClient can take over or delete the user of a daemon.
 func (f *fixture) expectReservedUsers() {
-	section, found := regexp.MustCompile(`\[client\.(.+)\]`), false
+	section := regexp.MustCompile(`\[client\.(.+)\]`)
+	found := false
 	for _, secret := range list(f, &corev1.Secret{}) {
 		if user := section.FindStringSubmatch(string(secret.Data["keyring"])); user != nil && strings.HasSuffix(secret.Name, "-keyring") {
 			found = true
 			f.equal("client."+user[1]+" is reserved in api/ceph/v1/cephclient_types.go", true, cephv1.ReservedClientName(user[1]))
 		}
 	}
+
 	f.equal("a daemon's user was found", true, found)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
+// eachPolicy runs a test with each propagation policy of a deletion.
 func eachPolicy(t *testing.T, test func(*testing.T, client.PropagationPolicy)) {
 	for _, policy := range []metav1.DeletionPropagation{
 		metav1.DeletePropagationForeground, metav1.DeletePropagationOrphan, metav1.DeletePropagationBackground,
@@ -43,8 +44,8 @@ func (f *fixture) resources() []*unstructured.Unstructured {
 	})
 }
 
-// inventory identifies every object that is not being deleted. A claim's Secret and ConfigMap count
-// even then, because their finalizer keeps them usable.
+// inventory returns the UID of every object that is not being deleted. Resources of ceph.rook.io count even then, and so do the
+// Secret and ConfigMap of the bucket claim "photos", because their finalizer keeps them usable.
 func (f *fixture) inventory() map[string]types.UID {
 	all := map[string]types.UID{}
 	for _, o := range f.store.All() {
@@ -55,6 +56,7 @@ func (f *fixture) inventory() map[string]types.UID {
 	return all
 }
 
+// expectKept checks that every object of an earlier inventory is still there, with the same UID.
 func (f *fixture) expectKept(before map[string]types.UID) {
 	f.T.Helper()
 	now := f.inventory()
@@ -86,6 +88,7 @@ func (f *fixture) expectNoDaemons() {
 	for _, o := range f.resources() {
 		f.T.Errorf("%s remains: %v", kit.Name(o), o.Object["status"])
 	}
+
 	for _, o := range f.store.All() {
 		if strings.Contains(o.GetName(), rbdDriver) {
 			continue
@@ -99,10 +102,12 @@ func (f *fixture) expectNoDaemons() {
 	}
 }
 
-// The objects are those of Rook and of the operator. The other csi.ceph.io kinds own nothing.
+// The cluster is deleted first and then all other resources, while two volumes still use them. No daemon that is needed may stop
+// before the volumes are gone. The csi.ceph.io kinds other than Driver own nothing, and are left out.
 func TestDeletionOfEveryKind(t *testing.T) {
 	eachPolicy(t, func(t *testing.T, policy client.PropagationPolicy) {
-		f, ctx := installed(t), t.Context()
+		f := withEveryKind(t)
+		ctx := t.Context()
 		f.reconcile()
 		volumes := []client.Object{
 			f.volume("block", "rbd", map[string]string{"pool": "replicapool"}), f.volume("file", "cephfs", map[string]string{"fsName": "myfs"}),
@@ -111,7 +116,8 @@ func TestDeletionOfEveryKind(t *testing.T) {
 		slow := configMap("slow")
 		slow.Finalizers = []string{"test/hold"}
 		slow.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(get(f, cluster()), cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
-		before, workloads := f.inventory(), f.workloads()
+		before := f.inventory()
+		workloads := f.workloads()
 		f.check(f.Client.Create(ctx, slow))
 
 		t.Log("the cluster is blocked by its resources, and keeps them running")
@@ -130,12 +136,13 @@ func TestDeletionOfEveryKind(t *testing.T) {
 		before = f.inventory()
 		kinds := sets.New[string]()
 		for _, o := range f.resources() {
-			if kinds.Insert(o.GetKind()); len(o.GetFinalizers()) == 0 {
+			kinds.Insert(o.GetKind())
+			if len(o.GetFinalizers()) == 0 {
 				t.Errorf("%s has no finalizer", kit.Name(o))
 			}
 			f.check(f.Client.Delete(ctx, o, policy))
 		}
-		f.equal("number of kinds", len(child.Kinds())+2, kinds.Len())
+		f.equal("number of kinds", len(child.Kinds())+2, kinds.Len()) // and CephCluster and ObjectBucketClaim
 		f.expectKept(before)
 
 		t.Log("resources that are blocked keep their daemons")
@@ -156,17 +163,21 @@ func TestDeletionOfEveryKind(t *testing.T) {
 		f.reconcile()
 		f.reconcile()
 		f.expectNoDaemons()
+
+		// Without a confirmed cleanup, what a later cluster needs to reuse the data is retained.
 		get(f, &corev1.Secret{ObjectMeta: meta("rook-ceph-mon")})
 		get(f, &corev1.Service{ObjectMeta: meta("rook-ceph-mon-a")})
 		get(f, configMap("rook-ceph-mon-endpoints"))
 	})
 }
 
+// expectRecreated deletes the Deployments of daemons, and checks that the operator creates them again.
 func (f *fixture) expectRecreated(daemons ...string) {
 	f.T.Helper()
 	for _, name := range daemons {
 		f.check(f.Client.Delete(f.T.Context(), daemon(name)))
 	}
+
 	f.reconcile()
 	for _, name := range daemons {
 		get(f, daemon(name))
@@ -176,7 +187,7 @@ func (f *fixture) expectRecreated(daemons ...string) {
 // With the cleanup confirmed, the other resources go at once. Their daemons stay as long as the cluster.
 func TestPruneWithConfirmedCleanup(t *testing.T) {
 	eachPolicy(t, func(t *testing.T, policy client.PropagationPolicy) {
-		f := installed(t)
+		f := withEveryKind(t)
 		f.reconcile()
 		pv := f.volume("file", "cephfs", map[string]string{"fsName": "myfs"})
 		f.patch(cluster(), `spec: {cleanupPolicy: {confirmation: yes-really-destroy-data}}`)
@@ -199,11 +210,13 @@ func TestPruneWithConfirmedCleanup(t *testing.T) {
 // Removing the finalizers by hand leaves the daemons running, and recreated resources adopt them.
 func TestRecreatedResourcesAdoptTheirDaemons(t *testing.T) {
 	eachPolicy(t, func(t *testing.T, policy client.PropagationPolicy) {
-		f := newFixture(t, nil)
+		f := newFixture(t)
 		f.Core("sdb")
 		f.File()
 		f.reconcile()
-		workloads, resources := f.workloads(), f.resources()
+
+		workloads := f.workloads()
+		resources := f.resources()
 		for _, o := range resources {
 			f.check(f.Client.Delete(t.Context(), o, policy))
 			f.patch(o.DeepCopy(), `metadata: {finalizers: null}`)
@@ -215,10 +228,11 @@ func TestRecreatedResourcesAdoptTheirDaemons(t *testing.T) {
 			f.check(f.Client.Create(t.Context(), o))
 		}
 		f.reconcile()
+
 		f.equal("restarted", "", f.restarted(workloads))
 		for _, d := range list(f, &appsv1.Deployment{}) {
 			if !slices.ContainsFunc(resources, func(o *unstructured.Unstructured) bool { return metav1.IsControlledBy(d, o) }) {
-				t.Errorf("%s has the owners %v", d.Name, d.OwnerReferences)
+				t.Errorf("%s has the owners %v, want a recreated resource to control it", d.Name, d.OwnerReferences)
 			}
 		}
 	})

@@ -29,6 +29,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
+// These tests check the table "Changes in Git" in docs/reference/deletion.md. It says for each kind what happens when a commit
+// renames, moves or removes a resource that is in use.
+
 // The outcomes of the table in docs/reference/deletion.md.
 const (
 	kept          = "Kept"
@@ -47,12 +50,15 @@ type gitSubject struct {
 	name string
 	// neededBy is a text that the status of the resource must have while it waits.
 	neededBy string
-	// renamed and moved are the fields of the spec with which a copy keeps the name in Ceph.
+	// renamed and moved are the fields of the spec with which a renamed or moved copy refers to the same thing in Ceph.
 	renamed, moved string
-	// dropped is the list without its entry, and droppedFor is what the status must name if that edit waits.
-	dropped, droppedFor string
-	// takes matches the holdings that may go with the resource or with unused ones of its kind. They are not data, and no volume needs them.
-	takes string
+	// dropped is a patch of the spec that removes an entry from a list.
+	dropped string
+	// droppedFor is what the status must name if that edit waits.
+	droppedFor string
+	// mayLose matches the assets that may go with the resource, or with unused resources of its kind.
+	// They are not data, and no volume needs them.
+	mayLose string
 }
 
 var gitSubjects = map[string]gitSubject{
@@ -64,17 +70,17 @@ var gitSubjects = map[string]gitSubject{
 	"CephFilesystemSubVolumeGroup": {name: "myfs-csi", neededBy: "shop/file"},
 	"CephNFS":                      {name: "my", neededBy: "shop/share", dropped: "exports: []", droppedFor: "shop/share"},
 	"CephNVMeOFGateway":            {name: "gw", neededBy: "shop/nvme"},
-	"CephRBDMirror":                {name: "mirror", takes: "rbd-mirror"},
-	"CephFilesystemMirror":         {name: "mirror", takes: "fs-mirror"},
-	"CephObjectStore":              {name: "my-store", neededBy: "photos", dropped: "allowUsersInNamespaces: []", takes: "rgw-zoned"},
+	"CephRBDMirror":                {name: "mirror", mayLose: "rbd-mirror"},
+	"CephFilesystemMirror":         {name: "mirror", mayLose: "fs-mirror"},
+	"CephObjectStore":              {name: "my-store", neededBy: "photos", dropped: "allowUsersInNamespaces: []", mayLose: "rgw-zoned"},
 	"CephObjectRealm":              {name: "world", neededBy: "eu"},
 	"CephObjectZoneGroup":          {name: "eu", neededBy: "west"},
 	"CephObjectZone":               {name: "west", neededBy: "zoned"},
-	"CephObjectStoreUser":          {name: "my-user", neededBy: "notes", moved: "clusterNamespace: rook-ceph", takes: "guest|member"},
+	"CephObjectStoreUser":          {name: "my-user", neededBy: "notes", moved: "clusterNamespace: rook-ceph", mayLose: "guest|member"},
 	"CephObjectStoreAccount":       {name: "team", neededBy: "member", renamed: "name: team"},
 	"CephBucketTopic":              {name: "events", neededBy: "uploads"},
 	"CephBucketNotification":       {name: "uploads"},
-	"CephCOSIDriver":               {name: "ceph-cosi-driver", takes: "cosi"},
+	"CephCOSIDriver":               {name: "ceph-cosi-driver", mayLose: "cosi"},
 	"ObjectBucketClaim":            {name: "photos", neededBy: "bucket photos"},
 	"ObjectBucket":                 {name: "obc-rook-ceph-photos"},
 	"Driver":                       {name: rbdDriver, neededBy: "shop/block"},
@@ -137,21 +143,21 @@ func TestEveryKindSurvivesGit(t *testing.T) {
 
 // runRow makes the changes with only the controllers of the kind, which is fast, and then lets all controllers react.
 func (g *gitChange) runRow(row gitRow) {
-	g.expect("before any change", "Current Healthy", g.objects()...)
-	g.before = g.holdings()
+	g.expectHealth("before any change", "Current Healthy", g.objects()...)
+	g.before = g.assets()
 
 	g.onlyKind = g.kind
-	g.run("renamed", row.renamed, func() string { return g.replace(g.renamedCopy(), true) })
-	g.run("renamed, deletion first", row.renamed, func() string { return g.replace(g.renamedCopy(), false) })
-	g.run("moved", row.moved, func() string { return g.replace(g.movedCopy(), true) })
-	g.run("pruned", row.pruned, func() string { return g.replace(nil, false) })
+	g.run("renamed", row.renamed, func() string { return g.replace(g.renamedCopy(), createFirst) })
+	g.run("renamed, deletion first", row.renamed, func() string { return g.replace(g.renamedCopy(), deleteFirst) })
+	g.run("moved", row.moved, func() string { return g.replace(g.movedCopy(), createFirst) })
+	g.run("pruned", row.pruned, func() string { return g.replace(nil, deleteFirst) })
 	g.run("entry dropped", row.dropped, g.dropEntry)
 	g.run("CRD deleted", row.crdDeleted, g.deleteCRD)
 
 	g.onlyKind = ""
 	g.reconcile()
-	g.expectHoldings("in the end")
-	g.expect("in the end", "Current Healthy", g.objects()...)
+	g.expectAssets("in the end")
+	g.expectHealth("in the end", "Current Healthy", g.objects()...)
 }
 
 // inUse returns a cluster with a resource of every kind, and with the volumes and objects that use them.
@@ -170,6 +176,7 @@ func inUse(t *testing.T) gitOps {
 	csi := func(driver, attributes, more string) string {
 		return fmt.Sprintf("csi: {driver: rook-ceph.%s.csi.ceph.com, volumeHandle: h, volumeAttributes: {%s}, %s}", driver, attributes, more)
 	}
+
 	for name, source := range map[string]string{
 		"block":       csi("rbd", "clusterID: rook-ceph, pool: replicapool", ""),
 		"tenant":      csi("rbd", "clusterID: "+tenant+", pool: replicapool", ""),
@@ -204,13 +211,14 @@ func (g gitOps) resource(kind, name string) *unstructured.Unstructured {
 	return nil
 }
 
-// holdings describes what no change may take away: what is stored in Ceph, the keys to it, and the daemons and files that serve it.
-func (g gitOps) holdings() map[string]string {
+// assets describes what no change may take away: what is stored in Ceph, the keys to it, and the daemons and files that serve it.
+func (g gitOps) assets() map[string]string {
 	all := map[string]string{}
 	fake := g.Sim.Ceph
 	for _, pool := range fake.Pools() {
 		all["pool "+pool] = fmt.Sprint(fake.PoolID(pool))
 	}
+
 	all["OSDs"] = fmt.Sprint(fake.RunningOSDs())
 	all["key of client.example"] = fake.Key("client.example")
 
@@ -218,9 +226,11 @@ func (g gitOps) holdings() map[string]string {
 	for name, bucket := range gateway.Buckets {
 		all["bucket "+name] = fmt.Sprint(bucket.Objects)
 	}
+
 	for id := range gateway.Accounts {
 		all["account "+id] = "exists"
 	}
+
 	for _, id := range []string{"my-user", "guest", "member"} {
 		if user := gateway.Users[id]; user != nil {
 			all["keys of "+id] = fmt.Sprint(user.Keys)
@@ -251,12 +261,13 @@ type gitChange struct {
 	gitOps
 	gitSubject
 	kind string
-	// before holds the holdings at the start, and revert what undoes the commit that is being tried.
+	// before has the assets at the start of the row.
 	before map[string]string
+	// revert undoes the commit that is being tried. Each change sets it.
 	revert func()
 }
 
-// removesData matches the commands that remove what holdings cannot see.
+// removesData matches the commands that remove what assets cannot see.
 var removesData = regexp.MustCompile(`(?:fs rm|subvolumegroup rm|namespace (?:rm|remove)|(?:realm|zonegroup|zone) (?:rm|delete)).*`)
 
 // run makes a change, compares its outcome, and reverts it.
@@ -268,7 +279,7 @@ func (g *gitChange) run(what, want string, change func() (outcome string)) {
 	g.T.Logf("%s: want the outcome %s", what, want)
 	g.ceph.takeChanges()
 	g.equal("outcome when "+what, want, change())
-	g.expectHoldings("when " + what)
+	g.expectAssets("when " + what)
 	for _, command := range g.ceph.takeChanges() {
 		if removesData.MatchString(command) {
 			g.T.Errorf("when %s, the operator has run %s", what, command)
@@ -278,17 +289,18 @@ func (g *gitChange) run(what, want string, change func() (outcome string)) {
 	g.revert()
 	g.restoreDeleted()
 	g.reconcile()
-	g.expectHoldings("after the revert of: " + what)
-	g.expect("after the revert of: "+what, "Current Healthy", g.resource(g.kind, g.name))
+	g.expectAssets("after the revert of: " + what)
+	g.expectHealth("after the revert of: "+what, "Current Healthy", g.resource(g.kind, g.name))
 	if g.T.Failed() {
 		g.T.FailNow() // the next change would begin in another state
 	}
 }
 
-func (g *gitChange) expectHoldings(when string) {
-	now := g.holdings()
+// expectAssets checks that the assets are as at the start of the row, except those that the kind may lose.
+func (g *gitChange) expectAssets(when string) {
+	now := g.assets()
 	for _, name := range slices.Sorted(maps.Keys(g.before)) {
-		mayGo := g.takes != "" && regexp.MustCompile(g.takes).MatchString(name)
+		mayGo := g.mayLose != "" && regexp.MustCompile(g.mayLose).MatchString(name)
 		if now[name] != g.before[name] && !mayGo {
 			g.T.Errorf("%s, %s is %q, want %q", when, name, now[name], g.before[name])
 		}
@@ -305,6 +317,7 @@ func manifestOf(live *unstructured.Unstructured) *unstructured.Unstructured {
 	return manifest
 }
 
+// copyWith returns the resource's manifest, with these fields of the spec replaced.
 func (g *gitChange) copyWith(spec string) *unstructured.Unstructured {
 	var fields map[string]any
 	g.check(yaml.Unmarshal([]byte("{"+spec+"}"), &fields))
@@ -350,10 +363,19 @@ func (g *gitChange) prune(manifest *unstructured.Unstructured) {
 	}
 }
 
+// syncOrder is the order in which a GitOps tool applies a new resource and prunes the old one.
+type syncOrder int
+
+const (
+	createFirst syncOrder = iota
+	deleteFirst
+)
+
 // replace prunes the resource, and applies successor, which may be nil. The operator acts between the two steps.
-func (g *gitChange) replace(successor *unstructured.Unstructured, createFirst bool) string {
+// It returns the outcome, and sets g.revert.
+func (g *gitChange) replace(successor *unstructured.Unstructured, order syncOrder) string {
 	old := manifestOf(g.resource(g.kind, g.name))
-	if createFirst {
+	if order == createFirst {
 		g.apply(successor)
 		g.reconcile()
 	}
@@ -391,6 +413,7 @@ func (g *gitChange) outcomeOf(deleted *unstructured.Unstructured) string {
 	return waits
 }
 
+// dropEntry removes an entry from a list in the resource's spec, and returns the outcome: stays or waits.
 func (g *gitChange) dropEntry() string {
 	resource := g.resource(g.kind, g.name)
 	spec := must(yaml.YAMLToJSON(must(yaml.Marshal(resource.Object["spec"]))))
@@ -424,6 +447,7 @@ func (g *gitChange) deleteCRD() string {
 		}
 		g.check(g.Client.Delete(g.T.Context(), o))
 	}
+
 	g.reconcile()
 	g.now = g.now.Add(time.Hour)
 	g.reconcile()

@@ -72,18 +72,25 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// fixture is three nodes with one disk each, and an operator that runs only when asked to.
+// fixture is three nodes with one disk each, and an operator that runs only during reconcile. The embedded Builder creates what Rook
+// would have left. It also provides T, Client, Sim, and Cluster, which is the CephCluster that Core creates.
 type fixture struct {
 	*rook.Builder
 	ceph *backend
-	// store is nil on a real API server. operator is the controllers' client.
-	store    *kittest.Store
+	// store is the in-memory API server, or nil on a real one.
+	store *kittest.Store
+	// operator is the controllers' client. On a real API server, it has only the operator's RBAC.
 	operator client.Client
-	now      time.Time
-	// allCSI runs every CSI controller, and not only that of the drivers. writeCSI includes those that write ceph-csi-config.
-	allCSI, writeCSI bool
+	// now is the time at which the next reconcile begins. A test advances it to let time pass.
+	now time.Time
+
+	// allCSI runs every CSI controller. Without it, only csi-driver runs.
+	allCSI bool
+	// writeCSI also reconciles the ConfigMap ceph-csi-config. It needs allCSI.
+	writeCSI bool
 	// onlyCSI leaves out the controllers of Ceph, which are slow on a real API server.
-	onlyCSI          bool
+	onlyCSI bool
+	// operatorSettings are the operator's settings, by their keys in rook-ceph-operator-config.
 	operatorSettings map[string]string
 	// onlyKind, if set, leaves out the controllers of all other kinds, except the writers of the drivers' ConfigMap.
 	onlyKind string
@@ -95,6 +102,7 @@ type backend struct {
 	changes []string
 }
 
+// Run runs a tool such as radosgw-admin, and records the call unless it only reads.
 func (b *backend) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
 	if !slices.ContainsFunc(call.Args, func(arg string) bool {
 		return slices.Contains([]string{"get", "info", "list", "ls", "status", "dump"}, arg)
@@ -104,7 +112,7 @@ func (b *backend) Run(ctx context.Context, call tool.Call) (tool.Output, error) 
 	return b.Cluster.Run(ctx, call)
 }
 
-// record is an extension of the gateway.
+// record notes each request to the gateway that is not a read. It returns nil, so that the gateway still answers the request.
 func (b *backend) record(r rgwtest.Request) *rgwtest.Response {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead && !strings.Contains(string(r.Body), "Action=Get") {
 		b.changes = append(b.changes, fmt.Sprintf("%s /%s/%s %v %s", r.Method, r.Bucket, r.Key, r.Query, r.Body))
@@ -120,29 +128,40 @@ func (b *backend) takeChanges() []string {
 			list = append(list, sent.Command)
 		}
 	}
+
 	b.changes = nil
 	b.Reset()
 	return list
 }
 
-// newFixture uses an in-memory API server if c is nil.
-func newFixture(t *testing.T, c client.Client) *fixture { return newFixtureOn(t, c, "20.2.4") }
+// newFixture returns a fixture on an in-memory API server, with Ceph 20.2.4. It has no cluster until Core is called.
+func newFixture(t *testing.T) *fixture { return newFixtureOn(t, nil, "20.2.4") }
 
+// newFixtureOn uses the API server of c, or an in-memory one if c is nil.
 func newFixtureOn(t *testing.T, c client.Client, cephVersion string) *fixture {
 	image := "quay.io/ceph/ceph:v" + cephVersion
 	fake := cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Release(cephVersion))
-	f, nodes := &fixture{ceph: &backend{Cluster: rgwtest.Cluster{Cluster: fake, T: t}}, now: time.Now()}, sim.Stepped
+
+	f := &fixture{ceph: &backend{Cluster: rgwtest.Cluster{Cluster: fake, T: t}}, now: time.Now()}
+	newSim := sim.Stepped
 	if c == nil {
-		f.store, f.now, nodes = must(kittest.NewStore(operator.Scheme(t))), kittest.Epoch().Add(24*time.Hour), sim.InMemory
+		f.store = must(kittest.NewStore(operator.Scheme(t)))
+		f.now = kittest.Epoch().Add(24 * time.Hour)
+		newSim = sim.InMemory
 		c = f.store.Client()
 	}
-	f.operator, f.Builder = c, &rook.Builder{T: t, Client: c, Ceph: f.ceph, Sim: nodes(t, c, ns, fake), Manager: "rook", Cluster: cluster()}
+
+	f.operator = c
+	f.Builder = &rook.Builder{T: t, Client: c, Ceph: f.ceph, Sim: newSim(t, c, ns, fake), Manager: "rook", Cluster: cluster()}
 	f.check(yaml.UnmarshalStrict([]byte(`{cephVersion: {image: "`+image+`"}, dataDirHostPath: /var/lib/rook, mon: {count: 3}, mgr: {count: 2, modules: [{name: rook}]},
   disruptionManagement: {managePodBudgets: true}, security: {cephx: {csi: {keyType: aes}}}, dashboard: {enabled: true, ssl: true},
   healthCheck: {daemonHealth: {osd: {interval: 60s}, status: {interval: 60s}}, muteHealthWarning: {AUTH_INSECURE_KEYS_ALLOWED: {policy: mute}}},
   storage: {useAllDevices: true, nodes: [{name: node1}, {name: node2}, {name: node3}]}}`), &f.Cluster.Spec))
+
 	gateway := rook.NewGateway()
-	f.Gateway, gateway.Extensions = gateway, slices.Insert(gateway.Extensions, 0, f.ceph.record)
+	f.Gateway = gateway
+	gateway.Extensions = slices.Insert(gateway.Extensions, 0, f.ceph.record)
+
 	f.Sim.Versions = map[string]string{image: cephVersion, newImage: "20.2.5"}
 	for _, node := range f.Cluster.Spec.Storage.Nodes {
 		f.Sim.AddNode(node.Name)
@@ -151,9 +170,9 @@ func newFixtureOn(t *testing.T, c client.Client, cephVersion string) *fixture {
 	return f
 }
 
-// installed returns an in-memory fixture with Rook's manifests and a cluster of every kind.
-func installed(t *testing.T) *fixture {
-	f := newFixture(t, nil)
+// withEveryKind returns an in-memory fixture with Rook's manifests and a cluster of every kind.
+func withEveryKind(t *testing.T) *fixture {
+	f := newFixture(t)
 	f.install("common", "operator", "csi-operator")
 	f.Everything("sdb")
 	return f
@@ -167,6 +186,10 @@ func (f *fixture) install(files ...string) {
 		}
 	}
 }
+
+// useFreshCopy points f.Client at a new copy of the store, so that a test case does not see the changes of the previous one.
+// The operator keeps the original store, so this suits only cases that do not call reconcile.
+func (f *fixture) useFreshCopy() { f.Client = f.store.Fork().Client() }
 
 func (f *fixture) check(err error) {
 	f.T.Helper()
@@ -185,10 +208,17 @@ func (f *fixture) equal(what string, want, got any) {
 // reconcile runs the operator until nothing changes any more.
 func (f *fixture) reconcile() {
 	f.T.Helper()
-	w := &kittest.World{TrustInputs: testlevel.Quick() || f.onlyKind != "", Start: f.now, Step: f.Sim.Step, KeyReader: f.Client, Env: kit.Env{Client: operator.AsCached(f.operator, operator.Cache(f.T, ns)), Live: f.operator}}
+	w := &kittest.World{
+		TrustInputs: testlevel.Quick() || f.onlyKind != "",
+		Start:       f.now,
+		Step:        f.Sim.Step,
+		KeyReader:   f.Client,
+		Env:         kit.Env{Client: operator.AsCached(f.operator, operator.Cache(f.T, ns)), Live: f.operator},
+	}
 	if f.store != nil {
 		w.Time = f.store.Clock
 	}
+
 	deps := controller.Deps{Env: w.Env, Random: operator.FixedRandom{}, Gateways: f.Gateway, Access: access.Reader{
 		Cache: inNamespace{w.Env.Client}, Live: f.operator, Operator: pods.Operator{Namespace: ns, Image: "castellan:test", Version: "test"},
 		Dial: func(string, conn.Config) ceph.Commander { return f.ceph },
@@ -196,7 +226,8 @@ func (f *fixture) reconcile() {
 	parsed, _ := settings.Parse(f.operatorSettings)
 	deps.Access.Settings = func(context.Context) (settings.Settings, error) { return parsed, nil }
 	deps.Peers = func(cfg conn.Config) (ceph.Commander, func()) { return f.ceph.As(cfg.User, cfg.Key), func() {} }
-	// The package of the other CSI controllers tests their adoption.
+
+	// By default, only csi-driver runs. The adoption of the other CSI controllers is tested in their own package.
 	drivers := slices.DeleteFunc(controller.CSI(deps, store.Direct(f.operator, f.operator), csi.Options{OperatorNamespace: ns, OperatorImage: "castellan:test"}),
 		func(d kit.Definition) bool {
 			unwanted := !f.allCSI && d.Options.Name != "csi-driver"
@@ -219,6 +250,7 @@ func (f *fixture) reconcile() {
 		}
 		w.Drivers = append(w.Drivers, func(env kit.Env) kittest.Runner { return kittest.RunnerOf(d, env) })
 	}
+
 	_, err := kittest.Play(f.T, kittest.Scenario{
 		World: func(testing.TB) *kittest.World { return w }, Settle: 6 * time.Second, Rounds: 300,
 		Acts: []kittest.Act{{Name: "start", Do: func(context.Context, *kittest.World) error { return nil }}},
@@ -239,17 +271,21 @@ func (r inNamespace) List(ctx context.Context, list client.ObjectList, opts ...c
 
 func meta(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: ns, Name: name} }
 func cluster() *cephv1.CephCluster       { return &cephv1.CephCluster{ObjectMeta: meta("rook-ceph")} }
+
+// daemon returns a reference to the Deployment "rook-ceph-" + name.
 func daemon(name string) *appsv1.Deployment {
 	return &appsv1.Deployment{ObjectMeta: meta("rook-ceph-" + name)}
 }
 func configMap(name string) *corev1.ConfigMap { return &corev1.ConfigMap{ObjectMeta: meta(name)} }
 
+// get reads obj into itself and returns it. It ends the test if obj does not exist, so tests also call it only to check that.
 func get[T client.Object](f *fixture, obj T) T {
 	f.T.Helper()
 	f.check(f.Client.Get(f.T.Context(), client.ObjectKeyFromObject(obj), obj))
 	return obj
 }
 
+// list returns the objects of a kind in the cluster's namespace.
 func list[T client.Object](f *fixture, kind T) (all []T) {
 	for _, obj := range must(kube.Objects(f.T.Context(), f.Client, f.Client.Scheme(), kind, client.InNamespace(ns))) {
 		all = append(all, obj.(T))
@@ -265,6 +301,7 @@ func (f *fixture) create(manifest string) {
 }
 
 // patch applies a merge patch, written as the fields of a YAML mapping.
+// If they begin with "status:", it patches the status.
 func (f *fixture) patch(obj client.Object, fields string) {
 	f.T.Helper()
 	patch := client.RawPatch(types.MergePatchType, must(yaml.YAMLToJSON([]byte("{"+fields+"}"))))
@@ -275,15 +312,18 @@ func (f *fixture) patch(obj client.Object, fields string) {
 	}
 }
 
-// workloads identifies the pods of every workload except the operators.
+// workloads returns a fingerprint of each Deployment and DaemonSet except the operators. It changes when the workload's pods would
+// be replaced. Pass the result to restarted.
 func (f *fixture) workloads() map[string]string {
 	all := map[string]string{}
 	for _, d := range list(f, &appsv1.Deployment{}) {
 		all[d.Name] = string(d.UID) + pods.Hash(d.Spec.Template, "")
 	}
+
 	for _, d := range list(f, &appsv1.DaemonSet{}) {
 		all[d.Name] = string(d.UID) + pods.Hash(d.Spec.Template, "")
 	}
+
 	delete(all, "rook-ceph-operator")
 	delete(all, "ceph-csi-controller-manager")
 	return all
@@ -292,8 +332,9 @@ func (f *fixture) workloads() map[string]string {
 // restarted names the workloads that were created, changed or deleted, sorted and without "rook-ceph-".
 func (f *fixture) restarted(before map[string]string) string {
 	now := f.workloads()
-	names := sets.List(sets.KeySet(now).Union(sets.KeySet(before)))
-	return strings.ReplaceAll(strings.Join(slices.DeleteFunc(names, func(name string) bool { return now[name] == before[name] }), " "), "rook-ceph-", "")
+	all := sets.List(sets.KeySet(now).Union(sets.KeySet(before)))
+	changed := slices.DeleteFunc(all, func(name string) bool { return now[name] == before[name] })
+	return strings.ReplaceAll(strings.Join(changed, " "), "rook-ceph-", "")
 }
 
 // clientView returns what daemons and clients depend on: keys, addresses, CSI configuration and disruption budgets.
@@ -304,9 +345,11 @@ func (f *fixture) clientView() map[string]any {
 			view[kit.Name(s)+" "+key] = cephx.Version(&corev1.Secret{Data: map[string][]byte{key: value}})
 		}
 	}
+
 	for _, s := range list(f, &corev1.Service{}) {
 		view[kit.Name(s)] = []any{s.UID, s.Spec.ClusterIP, s.Spec.Ports}
 	}
+
 	for _, cm := range list(f, &corev1.ConfigMap{}) {
 		if strings.HasPrefix(cm.Name, "rook-ceph-nfs-") {
 			continue // adoption rewrites it
@@ -315,21 +358,25 @@ func (f *fixture) clientView() map[string]any {
 			view[kit.Name(cm)+" "+key] = slices.Sorted(strings.SplitSeq(value, ",")) // Rook lists mons in any order
 		}
 	}
+
 	for _, c := range list(f, &csiv1.CephConnection{}) {
 		view[kit.Name(c)] = slices.Sorted(slices.Values(c.Spec.Monitors))
 	}
+
 	for _, p := range list(f, &csiv1.ClientProfile{}) {
 		if rbd := p.Spec.Rbd; rbd != nil && rbd.CephCsiSecrets != nil {
 			rbd.CephCsiSecrets.NodePublishSecret = corev1.SecretReference{} // adoption adds it
 		}
 		view[kit.Name(p)] = p.Spec
 	}
+
 	for _, d := range must(kube.List(f.T.Context(), f.Client, &storagev1.CSIDriverList{})).Items {
-		if f.Before(18) { // the takeover replaces the pods, which turns it on
+		if f.Before(18) { // taking over Rook's own CSI pods turns podInfoOnMount on
 			d.Spec.PodInfoOnMount = nil
 		}
 		view[kit.Name(&d)] = []any{d.UID, d.Spec}
 	}
+
 	daemons := list(f, &appsv1.Deployment{})
 	for _, b := range list(f, &policyv1.PodDisruptionBudget{}) { // their selectors change, but not what they protect
 		protected := []any{b.Spec.MinAvailable, b.Spec.MaxUnavailable}
@@ -350,9 +397,11 @@ func (f *fixture) expectReady() {
 		for _, obj := range list(f, kind) {
 			status, _ := must(runtime.DefaultUnstructuredConverter.ToUnstructured(obj))["status"].(map[string]any)
 			conditions, _ := status["conditions"].([]any)
-			if status["phase"] != "Ready" && status["phase"] != "Bound" || !slices.ContainsFunc(conditions, func(c any) bool {
+			readyPhase := status["phase"] == "Ready" || status["phase"] == "Bound"
+			readyCondition := slices.ContainsFunc(conditions, func(c any) bool {
 				return strings.Contains(fmt.Sprint(c), "reason:ReconcileSucceeded status:True type:Ready")
-			}) {
+			})
+			if !readyPhase || !readyCondition {
 				f.T.Errorf("%s is not ready: %v", kit.Name(obj), status)
 			}
 		}

@@ -33,7 +33,8 @@ type gitOps struct {
 	*fixture
 	// defaults holds the status that the API server gives a new object of each kind.
 	defaults map[string]map[string]any
-	checks   map[string]map[string]string
+	// checks holds Argo CD's resource customizations, by "group/*" and then by file name.
+	checks map[string]map[string]string
 }
 
 // statusDefaults returns, for each of the operator's kinds, the status that the API server gives a new object.
@@ -57,12 +58,14 @@ var statusDefaults = sync.OnceValues(func() (map[string]map[string]any, error) {
 })
 
 func newGitOps(t *testing.T) gitOps {
-	g := gitOps{fixture: installed(t), defaults: must(statusDefaults())}
+	g := gitOps{fixture: withEveryKind(t), defaults: must(statusDefaults())}
 	var patch corev1.ConfigMap
 	g.check(yaml.UnmarshalStrict(must(os.ReadFile("../../deploy/argocd/argocd-cm.yaml")), &patch))
 	g.check(yaml.UnmarshalStrict([]byte(patch.Data["resource.customizations"]), &g.checks))
 
-	g.allCSI, g.writeCSI, g.Sim.Clock = true, true, func() time.Time { return g.now }
+	g.allCSI = true
+	g.writeCSI = true
+	g.Sim.Clock = func() time.Time { return g.now }
 	g.add("csi.ceph.io/v1", "ClientProfileMapping", "old", `mappings: [{localClientProfile: rook-ceph, remoteClientProfile: old}]`)
 	g.add("csi.ceph.io/v1", "ClientProfile", "team", `cephConnectionRef: {name: rook-ceph}`)
 	g.add("csi.ceph.io/v1", "ClientProfileReplication", "team", `localClientProfile: team, remoteClientProfile: team`)
@@ -77,21 +80,24 @@ func (g gitOps) reconcile() {
 	changed := false
 	for _, d := range list(g.fixture, &appsv1.DaemonSet{}) {
 		if d.Status.ObservedGeneration < d.Generation {
-			changed, d.Status = true, appsv1.DaemonSetStatus{ObservedGeneration: d.Generation, DesiredNumberScheduled: 3, UpdatedNumberScheduled: 3, NumberAvailable: 3}
+			changed = true
+			d.Status = appsv1.DaemonSetStatus{ObservedGeneration: d.Generation, DesiredNumberScheduled: 3, UpdatedNumberScheduled: 3, NumberAvailable: 3}
 			g.check(g.Client.Status().Update(g.T.Context(), d))
 		}
 	}
+
 	if changed {
 		g.fixture.reconcile()
 	}
 }
 
+// add creates a resource in the cluster's namespace, and returns a reference to it for get.
 func (g gitOps) add(apiVersion, kind, name, spec string) *unstructured.Unstructured {
 	g.create("{apiVersion: " + apiVersion + ", kind: " + kind + ", metadata: {namespace: " + ns + ", name: " + name + "}, spec: {" + spec + "}}")
 	return &unstructured.Unstructured{Object: map[string]any{"apiVersion": apiVersion, "kind": kind, "metadata": map[string]any{"namespace": ns, "name": name}}}
 }
 
-// objects returns those of the operator's kinds.
+// objects returns all objects whose kinds have a CRD in deploy/crds.
 func (g gitOps) objects() []*unstructured.Unstructured {
 	return slices.DeleteFunc(g.store.All(), func(o *unstructured.Unstructured) bool {
 		_, ours := g.defaults[o.GetKind()]
@@ -134,8 +140,8 @@ func toLua(vm *lua.LState, value any) lua.LValue {
 	return table
 }
 
-// expect compares the results of kstatus and Argo CD, as in "Current Healthy".
-func (g gitOps) expect(when, want string, objs ...*unstructured.Unstructured) {
+// expectHealth checks the verdicts of Flux's kstatus and of Argo CD on each object. want has both, as in "Current Healthy".
+func (g gitOps) expectHealth(when, want string, objs ...*unstructured.Unstructured) {
 	g.T.Helper()
 	for _, o := range objs {
 		if got := must(kstatus.Compute(o)).Status.String() + " " + g.argoCD(o); got != want {
@@ -149,33 +155,39 @@ func phase(o *unstructured.Unstructured) string {
 	return phase
 }
 
+// Flux and Argo CD must judge every kind correctly when it is ready, new, edited, refused and corrected.
 func TestHealthOfEveryKind(t *testing.T) {
 	g := newGitOps(t)
 	kinds := sets.KeySet(g.defaults)
 	for _, o := range g.objects() {
 		kinds.Delete(o.GetKind())
-		g.expect("ready", "Current Healthy", o)
+		g.expectHealth("ready", "Current Healthy", o)
 		o.Object["status"] = g.defaults[o.GetKind()]
-		g.expect("just created", "InProgress Progressing", o)
+		g.expectHealth("just created", "InProgress Progressing", o)
 	}
+
 	g.equal("kinds without an object", []string{}, sets.List(kinds))
 
 	// The in-memory API server keeps the unknown field, so this is an edit that every kind accepts.
 	for _, o := range g.objects() {
 		g.patch(o, `spec: {edit: 1}`)
 	}
-	g.expect("just edited", "InProgress Progressing", g.objects()...)
+
+	g.expectHealth("just edited", "InProgress Progressing", g.objects()...)
 	g.reconcile()
-	g.expect("edit applied", "Current Healthy", g.objects()...)
+	g.expectHealth("edit applied", "Current Healthy", g.objects()...)
 
 	// And this is one that every kind refuses.
 	for _, o := range g.objects() {
 		g.patch(o, `spec: {edit: 2}, metadata: {annotations: {`+names.UnreadableAnnotation+`: "spec.edit: is not a string"}}`)
 	}
+
 	g.writeCSI = false // that would fail, and so end the test
 	g.reconcile()
 	g.writeCSI = true
-	g.expect("refused", "InProgress Degraded", g.objects()...)
+	g.expectHealth("refused", "InProgress Degraded", g.objects()...)
+
+	// These kinds have another phase for a refusal than the usual one of their API group.
 	phases := map[string]string{
 		"CephRBDMirror": "Failed", "CephFilesystemMirror": "Failed", "CephObjectRealm": "ReconcileFailed", "CephObjectZoneGroup": "ReconcileFailed",
 		"CephObjectZone": "ReconcileFailed", "CephObjectStoreUser": "ReconcileFailed", "CephObjectStoreAccount": "ReconcileFailed",
@@ -183,13 +195,17 @@ func TestHealthOfEveryKind(t *testing.T) {
 		"ClientProfileReplication": "Rejected",
 	}
 	for _, o := range g.objects() {
-		usual := map[bool]string{true: "Failure", false: "Failed"}[o.GroupVersionKind().Group == "ceph.rook.io"]
+		usual := "Failed"
+		if o.GroupVersionKind().Group == "ceph.rook.io" {
+			usual = "Failure"
+		}
 		g.equal("phase of "+kit.Name(o), cmp.Or(phases[o.GetKind()], usual), phase(o))
 		g.patch(o, `spec: {edit: 3}, metadata: {annotations: {`+names.UnreadableAnnotation+`: null}}`)
 	}
-	g.expect("just corrected", "InProgress Progressing", g.objects()...)
+
+	g.expectHealth("just corrected", "InProgress Progressing", g.objects()...)
 	g.reconcile()
-	g.expect("correction applied", "Current Healthy", g.objects()...)
+	g.expectHealth("correction applied", "Current Healthy", g.objects()...)
 
 	t.Run("secret is deleted", func(t *testing.T) {
 		testlevel.Slow(t)
@@ -199,16 +215,17 @@ func TestHealthOfEveryKind(t *testing.T) {
 		user := g.add("ceph.rook.io/v1", "CephObjectStoreUser", "ann",
 			`store: my-store, keys: [{accessKeyRef: {name: input, key: a}, secretKeyRef: {name: input, key: b}}]`)
 		g.reconcile()
-		g.expect("with the Secret", "Current Healthy", get(g.fixture, user))
+		g.expectHealth("with the Secret", "Current Healthy", get(g.fixture, user))
 		g.check(g.Client.Delete(t.Context(), secret))
 		topic := g.add("ceph.rook.io/v1", "CephBucketTopic", "kafka", `objectStoreName: my-store, objectStoreNamespace: rook-ceph,
   endpoint: {kafka: {uri: "kafka://broker:9092", useSSL: true, userSecretRef: {name: input, key: a}, passwordSecretRef: {name: input, key: b}}}`)
 		g.reconcile()
 		g.reconcile()
 		// The Secret may be part of the same sync, which Degraded would end.
-		g.expect("without the Secret", "InProgress Progressing", get(g.fixture, user), get(g.fixture, topic))
+		g.expectHealth("without the Secret", "InProgress Progressing", get(g.fixture, user), get(g.fixture, topic))
 		g.equal("phases", "ReconcileFailed ReconcileFailed", phase(user)+" "+phase(topic))
 	})
+
 	t.Run("dependency comes later", func(t *testing.T) {
 		testlevel.Slow(t)
 		g.T = t
@@ -223,10 +240,11 @@ func TestHealthOfEveryKind(t *testing.T) {
 		}
 		g.reconcile()
 		for _, o := range early {
-			g.expect("waiting", "InProgress Progressing", get(g.fixture, o))
+			g.expectHealth("waiting", "InProgress Progressing", get(g.fixture, o))
 		}
 		g.equal("phase of the zone group", "Reconciling", phase(early[0]))
 	})
+
 	t.Run("cluster", func(t *testing.T) {
 		testlevel.Slow(t)
 		g.T = t
@@ -235,17 +253,17 @@ func TestHealthOfEveryKind(t *testing.T) {
 		g.check(g.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster()), cl))
 		failing := cl.DeepCopy()
 		g.check(unstructured.SetNestedField(failing.Object, "HEALTH_ERR", "status", "ceph", "health"))
-		g.expect("Ceph reports an error", "Current Degraded", failing)
+		g.expectHealth("Ceph reports an error", "Current Degraded", failing)
 		failing.SetLabels(map[string]string{names.DoNotReconcileLabel: "true"})
-		g.expect("paused", "Current Suspended", failing)
+		g.expectHealth("paused", "Current Suspended", failing)
 
 		g.patch(cl, `spec: {cephVersion: {image: ""}}`)
 		g.reconcile()
-		g.expect("refused", "InProgress Degraded", get(g.fixture, cl))
+		g.expectHealth("refused", "InProgress Degraded", get(g.fixture, cl))
 		g.equal("phase", "Failure", phase(cl))
 		g.check(g.Client.Delete(t.Context(), cl))
 		g.reconcile()
-		g.expect("deletion is blocked", "Terminating Progressing", get(g.fixture, cl))
+		g.expectHealth("deletion is blocked", "Terminating Progressing", get(g.fixture, cl))
 	})
 }
 
@@ -268,6 +286,7 @@ func (g gitOps) generated() map[string]*unstructured.Unstructured {
 	return all
 }
 
+// All generated objects of one kind are deleted at a time. The operator must create them again, with the same data and finalizers.
 func TestDeletedObjectsReturn(t *testing.T) {
 	testlevel.Slow(t)
 	g := newGitOps(t)
@@ -275,6 +294,7 @@ func TestDeletedObjectsReturn(t *testing.T) {
 	for name, o := range g.generated() {
 		byKind[o.GetKind()] = append(byKind[o.GetKind()], name)
 	}
+
 	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
 		before := g.generated()
 		for _, name := range byKind[kind] {
@@ -293,6 +313,6 @@ func TestDeletedObjectsReturn(t *testing.T) {
 				g.equal("finalizers of "+name, was.GetFinalizers(), is.GetFinalizers())
 			}
 		}
-		g.expect("each "+kind+" was deleted", "Current Healthy", g.objects()...)
+		g.expectHealth("each "+kind+" was deleted", "Current Healthy", g.objects()...)
 	}
 }

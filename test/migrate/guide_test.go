@@ -52,10 +52,13 @@ func TestGuide(t *testing.T) {
 	const chart = "helm -n rook-ceph install rook-ceph ./chart --set logLevel=DEBUG,unreachableNodeTolerationSeconds=30,image.tag=v1.20.6"
 	for name, c := range map[string]struct{ method, install string }{
 		// A later server-side apply conflicts with what was created, and prunes what was applied.
-		"manifests": {"manifests", "kubectl create -f rook/crds.yaml -f rook/common.yaml && kubectl apply -f rook/csi-operator.yaml -f rook/operator.yaml"},
-		"Helm":      {"Helm", chart},
+		"manifests": {
+			method:  "manifests",
+			install: "kubectl create -f rook/crds.yaml -f rook/common.yaml && kubectl apply -f rook/csi-operator.yaml -f rook/operator.yaml",
+		},
+		"Helm": {method: "Helm", install: chart},
 		// That is how Helm 3 has installed a release.
-		"client-side Helm": {"Helm", chart + " --server-side=false"},
+		"client-side Helm": {method: "Helm", install: chart + " --server-side=false"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -81,6 +84,7 @@ func buildPlugin(t *testing.T) string {
 // terminal is a fixture on an empty API server, with a shell in a directory that looks like an unpacked release.
 type terminal struct {
 	*fixture
+	// dir and env are the shell's working directory and environment.
 	dir string
 	env []string
 }
@@ -106,6 +110,7 @@ func newTerminal(t *testing.T, bin, cephVersion string) terminal {
 func (term terminal) sh(lines ...string) (out []byte) {
 	term.T.Helper()
 	for _, line := range lines {
+		// The operator runs only between commands, so it has to run before a command that waits for it.
 		if strings.Contains(line, " wait drivers") {
 			gitOps{fixture: term.fixture}.reconcile()
 		}
@@ -113,7 +118,8 @@ func (term terminal) sh(lines ...string) (out []byte) {
 		var err error
 		begun := time.Now()
 		cmd := exec.CommandContext(term.T.Context(), "bash", "-eo", "pipefail", "-c", strings.Replace(line, "--timeout=20m", "--timeout=10s", 1))
-		cmd.Dir, cmd.Env = term.dir, term.env
+		cmd.Dir = term.dir
+		cmd.Env = term.env
 		if out, err = cmd.CombinedOutput(); err != nil {
 			term.T.Fatalf("%s: %v\n%s", line, err, out)
 		}
@@ -138,9 +144,14 @@ func (term terminal) checkJSON() (report migrate.Report) {
 // awaitCRDs is needed because kubectl wait fails at once on a CRD that has no conditions yet.
 const awaitCRDs = "timeout 120 sh -c 'until kubectl wait crd --all --for=condition=Established; do sleep 1; done'"
 
+// followGuide installs Rook with the command install, migrates to Castellan by the guide, and goes back to Rook. method is "Helm" or
+// "manifests", and selects the guide's sections.
 func followGuide(t *testing.T, bin, method, install string) {
 	term := newTerminal(t, bin, "20.2.4")
-	f, dir, sh := term.fixture, term.dir, term.sh
+	f := term.fixture
+	dir := term.dir
+	sh := term.sh
+	// running counts the Deployments of Rook's operator and of ceph-csi-operator that run.
 	running := func() (n int) {
 		for _, o := range must(former.Find(t.Context(), f.Client, ns)) {
 			if _, ok := o.Object.(*appsv1.Deployment); ok && o.Running {
@@ -149,21 +160,27 @@ func followGuide(t *testing.T, bin, method, install string) {
 		}
 		return n
 	}
+
 	f.check(os.WriteFile(dir+"/rook/crds.yaml", rookCRDs(), 0o600))
 	sh(install, awaitCRDs)
 	if method == "Helm" {
 		sh(`chart="$ROOT/test/migrate/testdata/rook-cluster"; helm -n rook-ceph install rook-ceph-cluster "$chart" -f "$chart/values.yaml"`)
 	}
 	f.Everything("sdb")
-	rookPod, rookSettings, workloads := get(f, daemon("operator")).Spec.Template, f.settings(), f.workloads()
+	rookPod := get(f, daemon("operator")).Spec.Template
+	rookSettings := f.settings()
+	workloads := f.workloads()
 
+	// The check exits with 2 while there is a blocker. Without one, it prints the same commands as the guide.
 	sh("kubectl -n rook-ceph create secret generic rook-ceph-admin-rotator-keyring", "kubectl castellan migrate check && exit 1; test $? = 2",
 		"kubectl -n rook-ceph delete secret rook-ceph-admin-rotator-keyring")
 	sh(guide.Migration.Section(t, "1. Check and back up")...)
 	report := term.checkJSON()
-	forth, back := guide.Adoption.Section(t, "With manifests"), guide.Adoption.Section(t, "Back to Rook's manifests")
+	forth := guide.Adoption.Section(t, "With manifests")
+	back := guide.Adoption.Section(t, "Back to Rook's manifests")
 	if method == "Helm" {
-		forth, back = guide.Migration.Section(t, "With Helm"), guide.Adoption.Section(t, "Back to Rook's chart")
+		forth = guide.Migration.Section(t, "With Helm")
+		back = guide.Adoption.Section(t, "Back to Rook's chart")
 	}
 	f.equal("the commands of the check", forth, report.Next)
 	finish := guide.Adoption.Section(t, "Finish with manifests")
@@ -172,12 +189,14 @@ func followGuide(t *testing.T, bin, method, install string) {
 	}
 	f.equal("the last commands of the check", finish, report.Finish)
 
+	// Switch to Castellan.
 	for _, line := range report.Next {
 		if changesOperator.MatchString(line) {
 			f.equal("former operators that run during "+line, 0, running())
 		}
 		sh(line)
 	}
+
 	own := get(f, daemon("operator"))
 	c := own.Spec.Template.Spec.Containers[0]
 	f.equal("the operator", "1 example.com:5000/castellan:v0.1.0 [castellan] operator", fmt.Sprintf("%d %s %v %s", own.Status.ReadyReplicas, c.Image, c.Command, c.Args[0]))
@@ -185,6 +204,7 @@ func followGuide(t *testing.T, bin, method, install string) {
 	f.equal("settings", rookSettings, f.settings())
 	f.adopt()
 	sh(guide.Migration.Section(t, "3. Verify")...)
+
 	restarts := "mgr-a mgr-b"
 	if method == "manifests" { // TestRebuildAfterSwitch finishes with Helm
 		sh(finish...)
@@ -199,6 +219,7 @@ func followGuide(t *testing.T, bin, method, install string) {
 		sh(steps...)
 	}
 
+	// prepare-rollback refuses while Rook would change the Ceph image, or while a deleted PVC would be lost.
 	image := get(f, cluster()).Spec.CephVersion.Image
 	f.patch(cluster(), `spec: {cephVersion: {image: "ceph:held"}}`)
 	sh("(! hack/prepare-rollback rook-ceph 2>&1) | grep 'Rook would change it to ceph:held'")
@@ -207,6 +228,8 @@ func followGuide(t *testing.T, bin, method, install string) {
 		`labels: {ceph.rook.io/DeviceSet: a, ceph.rook.io/DeviceSetPVCId: a}, annotations: {castellan.ceph.io/pvc-record: a, castellan.ceph.io/data-pvc: a}}}' | sed '1i ---' | kubectl -n rook-ceph create -f -`
 	sh(fmt.Sprintf(claim, "kept"), fmt.Sprintf(claim, "deleted"), "kubectl -n rook-ceph delete pvc deleted --wait=false",
 		"(! hack/prepare-rollback rook-ceph 2>&1) | grep 'would be lost.*: deleted$'", "kubectl -n rook-ceph patch pvc deleted --type merge -p 'metadata: {finalizers: null}'")
+
+	// Go back to Rook, which must find everything as it left it.
 	f.patch(adoptedDriver(), "spec: {imageSet: {name: rook-csi-images-"+rbdDriver+"}}")
 	sh(back...)
 	f.equal("the Driver has the image set of the adoption", false, get(f, adoptedDriver()).Spec.ImageSet != nil)
@@ -217,11 +240,13 @@ func followGuide(t *testing.T, bin, method, install string) {
 	for _, kind := range []kit.Object{&csiv1.Driver{}, &cephv1.CephObjectRealm{}, &cephv1.CephObjectZoneGroup{}, &cephv1.CephBucketNotification{}} {
 		f.equal("finalizers of "+kit.KindOf(kind), 0, len(list(f, kind)[0].GetFinalizers()))
 	}
+
 	sh("kubectl -n rook-ceph get pvc kept -o yaml | (! grep -E 'disaster-protection|castellan')")
 	f.expectRookCanRead()
 	for _, d := range list(f, &appsv1.Deployment{}) {
 		f.equal("a later check takes "+d.Name+" for Rook's", true, rollout.Foreign(d))
 	}
+
 	sh("kubectl get clusterrole rook-ceph-global -o yaml | grep nodes/proxy", "! kubectl get validatingadmissionpolicybinding castellan-node-reports")
 }
 
@@ -231,6 +256,7 @@ func (f *fixture) settings() settings.Settings {
 	for _, e := range get(f, daemon("operator")).Spec.Template.Spec.Containers[0].Env {
 		env[e.Name] = e.Value
 	}
+
 	parsed, _ := settings.Parse(settings.Merge(get(f, configMap(settings.ConfigMap)).Data, env))
 	return parsed
 }

@@ -21,7 +21,7 @@ import (
 // every kind of daemon.
 func TestRotateAdoptedKeys(t *testing.T) {
 	testlevel.Slow(t)
-	f := installed(t)
+	f := withEveryKind(t)
 	f.check(auth.Rotate("osd.0", "").Do(t.Context(), f.ceph))
 	f.patch(daemon("osd-0"), `spec: {template: {metadata: {annotations: {cephx-status: '{"keyGeneration":2}'}}}}`)
 	before := f.workloads()
@@ -29,7 +29,7 @@ func TestRotateAdoptedKeys(t *testing.T) {
 	f.equal("the label of osd.0", f.ceph.Key("osd.0"), f.ceph.StoredKey("osd.0"))
 	f.equal("the pod of osd.0", before["rook-ceph-osd-0"], f.workloads()["rook-ceph-osd-0"])
 
-	// Rook's gateway has the admin key, and would hold the rotation.
+	// Rook's NVMe-oF gateway uses the admin key, which would block the rotation. So it gets Castellan's pod first.
 	f.patch(daemon("nvmeof-gw-a"), `metadata: {annotations: {`+names.AdoptedAnnotation+`: null}}`)
 	f.reconcile()
 
@@ -38,10 +38,12 @@ func TestRotateAdoptedKeys(t *testing.T) {
 	f.patch(cluster(), `spec: {security: {cephx: {daemon: {keyRotationPolicy: KeyGeneration, keyGeneration: 3}}}}`)
 	f.reconcile()
 	f.expectReady()
+
 	for _, e := range users {
 		kept := slices.ContainsFunc([]string{"csi-", "peer", "client.example", "client.nfs."}, func(s string) bool { return strings.Contains(e.Name, s) })
 		f.equal(e.Name+" keeps its key", kept, e.Key.Reveal() == f.ceph.Key(e.Name))
 	}
+
 	condition := cephv1.FindCondition(get(f, cluster()).Status.Conditions, "CephxKeysRotated")
 	f.equal(condition.Message, corev1.ConditionTrue, condition.Status)
 	f.equal("generation on osd.1", uint32(3), osdspec.KeyGeneration(get(f, daemon("osd-1"))))

@@ -19,8 +19,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/migrate"
 )
 
+// These tests check that "migrate check" and "migrate values" name or prevent what the switch would lose.
+
+// installation reads the installation in the cluster's namespace, as the migrate commands do.
 func (f *fixture) installation() *migrate.Installation {
-	return must(migrate.Read(f.T.Context(), f.Client, ns, true))
+	const explicitNamespace = true
+	return must(migrate.Read(f.T.Context(), f.Client, ns, explicitNamespace))
 }
 
 // screenWith returns what the check prints for the values of a chart.
@@ -46,8 +50,9 @@ func (f *fixture) expectScreen(screen string, texts ...string) {
 	}
 }
 
+// The check names the fields and kinds that Castellan's CRDs do not have. Empty values are no loss.
 func TestCheckNamesWhatTheCRDsLack(t *testing.T) {
-	f := installed(t)
+	f := withEveryKind(t)
 	pool := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "ceph.rook.io/v1", "kind": "CephBlockPool"}}
 	pool.SetNamespace(ns)
 	pool.SetName("replicapool")
@@ -67,11 +72,12 @@ func TestCheckNamesWhatTheChartsDelete(t *testing.T) {
 	inArgo := func(name string) string {
 		return `annotations: {argocd.argoproj.io/tracking-id: "csi:csi.ceph.io/Driver:rook-ceph/` + name + `"}`
 	}
+
 	const nfsDriver = ns + ".nfs.csi.ceph.com"
-	f := installed(t)
+	f := withEveryKind(t)
 
 	t.Run("Argo CD prunes a Driver", func(*testing.T) {
-		f.Client = f.store.Fork().Client()
+		f.useFreshCopy()
 		f.patch(daemon("operator"), "metadata: {labels: {helm.sh/chart: rook-ceph}}")
 		f.patch(&csiv1.Driver{ObjectMeta: meta(rbdDriver)}, "metadata: {"+inArgo(rbdDriver)+"}")
 		f.create(`{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {namespace: rook-ceph, name: ` + nfsDriver + `, ` + inArgo(nfsDriver) + `}, spec: {}}`)
@@ -80,8 +86,9 @@ func TestCheckNamesWhatTheChartsDelete(t *testing.T) {
 		f.expectScreen(f.screenWith("ceph-csi-drivers", "drivers: {rbd: {name: "+rbdDriver+"}}"), "\n  Driver rook-ceph/"+nfsDriver+lost, "!"+rbdDriver+lost)
 		f.expectScreen(f.screenWith("ceph-csi-drivers", "drivers: {rbd: {name: "+rbdDriver+"}, nfs: {enabled: true, name: "+nfsDriver+"}}"), "!"+lost)
 	})
+
 	t.Run("Helm deletes a class, but not one that is kept", func(*testing.T) {
-		f.Client = f.store.Fork().Client()
+		f.useFreshCopy()
 		f.patch(cluster(), "metadata: {"+inHelm("cluster")+"}")
 		for name, metadata := range map[string]string{
 			"ceph-block": inHelm("cluster"), "fast": inHelm("cluster"), "foreign": inHelm("other"), "kept": fmt.Sprintf(helm, "cluster", ", helm.sh/resource-policy: keep"),
@@ -93,8 +100,9 @@ func TestCheckNamesWhatTheChartsDelete(t *testing.T) {
 		f.expectScreen(f.screenWith("rook-ceph-cluster", "toolbox: {enabled: true}"),
 			"\n  StorageClass fast, Secret rook-ceph/tls: the new chart does not render it, so the upgrade of Helm release cluster deletes it\n", "!what it would delete")
 	})
+
 	t.Run("the operator's release loses a CRD and RBAC", func(*testing.T) {
-		f.Client = f.store.Fork().Client()
+		f.useFreshCopy()
 		f.patch(daemon("operator"), "metadata: {"+inHelm("rook-ceph")+"}")
 		f.patch(&corev1.ServiceAccount{ObjectMeta: meta("ceph-csi-rbd-nodeplugin-sa")}, "metadata: {"+inHelm("rook-ceph")+"}")
 		f.create(`{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: rook-ceph-osd, ` + inHelm("rook-ceph") + `}}`)
@@ -127,7 +135,7 @@ func TestCheckOfRook119ShowsWhatMatters(t *testing.T) {
 }
 
 func TestCheckNamesChangedConnectionsAndLabels(t *testing.T) {
-	f := installed(t)
+	f := withEveryKind(t)
 	const monitor = `{apiVersion: monitoring.coreos.com/v1, kind: ServiceMonitor, metadata: {name: %s, namespace: rook-ceph}, spec: {endpoints: [{%s}]}}`
 	f.create(fmt.Sprintf(monitor, "rook-ceph-mgr", "port: http-metrics"))
 	f.create(fmt.Sprintf(monitor, "rook-ceph-exporter", "relabelings: [{targetLabel: cluster}]"))
@@ -137,9 +145,12 @@ func TestCheckNamesChangedConnectionsAndLabels(t *testing.T) {
 		"admit the pods app=rook-ceph-operator to the gateways' port in Service rook-ceph-rgw-my-store")
 }
 
+// A HelmRelease that would roll a failed upgrade back blocks the switch once it is suspended, and is a warning before that.
 func TestFluxMayNotRollBackTheSwitch(t *testing.T) {
-	f := installed(t)
+	f := withEveryKind(t)
 	f.patch(daemon("operator"), "metadata: {labels: {helm.toolkit.fluxcd.io/name: storage, helm.toolkit.fluxcd.io/namespace: flux}}")
+
+	// The HelmRelease does not exist yet.
 	f.expectScreen(f.report().String(), "Could not read:", "HelmRelease flux/storage: make sure", "flux -n flux resume helmrelease storage")
 
 	for spec, want := range map[string][]string{
@@ -149,14 +160,14 @@ func TestFluxMayNotRollBackTheSwitch(t *testing.T) {
 		"suspend: true, upgrade: {strategy: {name: RetryOnFailure}, remediation: {retries: 2}}": {"Blockers: none", "!spec.upgrade.remediation"},
 		"suspend: true, upgrade: {remediation: {retries: 0}}":                                   {"Blockers: none", "!spec.upgrade.remediation"},
 	} {
-		f.Client = f.store.Fork().Client()
+		f.useFreshCopy()
 		f.create("{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: storage, namespace: flux}, spec: {" + spec + "}}")
 		f.expectScreen(f.report().String(), want...)
 	}
 }
 
 func TestCheckNamesAHelmReleaseThatUndoesARollout(t *testing.T) {
-	f := installed(t)
+	f := withEveryKind(t)
 	f.patch(cluster(), "metadata: {labels: {helm.toolkit.fluxcd.io/name: cluster, helm.toolkit.fluxcd.io/namespace: flux}}")
 	const retry = "strategy: {name: RetryOnFailure}"
 
@@ -167,7 +178,7 @@ func TestCheckNamesAHelmReleaseThatUndoesARollout(t *testing.T) {
 			"upgrade: {" + retry + ", cleanupOnFail: true}":                  "HelmRelease flux/cluster: spec.upgrade.cleanupOnFail",
 			"install: {" + retry + "}, upgrade: {" + retry + "}":             "!HelmRelease flux/cluster",
 		} {
-			f.Client = f.store.Fork().Client()
+			f.useFreshCopy()
 			if switched {
 				f.replaceOperator()
 			}
@@ -177,12 +188,13 @@ func TestCheckNamesAHelmReleaseThatUndoesARollout(t *testing.T) {
 	}
 }
 
+// The Argo CD application "mine" has objects from the user's own files that Castellan's charts would render too.
 func TestCheckNamesObjectsWithTwoSources(t *testing.T) {
 	const (
 		account  = "ceph-csi-rbd-nodeplugin-sa"
 		ownFiles = `metadata: {annotations: {argocd.argoproj.io/tracking-id: "mine:%s"}}`
 	)
-	f := withDriver(t, "", "")
+	f := withDriver(t, driverSetup{})
 	f.patch(daemon("operator"), "metadata: {labels: {helm.sh/chart: rook-ceph}, annotations: {"+argoAnnotation+"}}")
 	f.patch(adoptedDriver(), fmt.Sprintf(ownFiles, "csi.ceph.io/Driver:rook-ceph/"+rbdDriver))
 	f.patch(configMap(former.ChartImageSet), fmt.Sprintf(ownFiles, "/ConfigMap:rook-ceph/"+former.ChartImageSet))
@@ -202,21 +214,21 @@ func TestCheckNamesObjectsWithTwoSources(t *testing.T) {
 
 func TestValuesPinOnlyWhatDiffers(t *testing.T) {
 	plugin := layout.BuiltInImages()[layout.ImagePlugin]
-	f := withDriver(t, "", "", "$plugin", plugin)
+	f := withDriver(t, driverSetup{podEdits: []string{"$plugin", plugin}})
 	f.patch(configMap(former.ChartImageSet), `data: {plugin: "`+plugin+`"}`)
 	f.expectScreen(fmt.Sprint(f.installation().Values()), "resizer:example.com/resizer:v1", "!cephcsi/cephcsi")
 	f.expectPinsStay("while Rook runs")
 }
 
 func TestDriversValuesKeepWhatTheAccountsNeed(t *testing.T) {
-	f := withPlugin(t)
+	f := withRooksPlugin(t)
 	f.patch(&corev1.ServiceAccount{ObjectMeta: meta("rook-csi-rbd-plugin-sa")}, "imagePullSecrets: [{name: registry}]")
 	for parameters, want := range map[string]string{
 		"csi.storage.k8s.io/provisioner-secret-namespace: east, csi.storage.k8s.io/node-stage-secret-name: east-node": "nodeSecrets:\n- east-node\nsecretNamespaces:\n- east\n",
 		`csi.storage.k8s.io/provisioner-secret-namespace: "${pvc.namespace}"`:                                         "secretsClusterWide: true\n",
 		"encryptionKMSID: vault": "kmsTenants:\n  clusterWide: true\nsecretsClusterWide: true\n",
 	} {
-		f.Client = f.store.Fork().Client()
+		f.useFreshCopy()
 		f.create(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: a}, provisioner: ` + rbdDriver + `, parameters: {` + parameters + `}}`)
 
 		values := must(f.installation().ValuesOf("ceph-csi-drivers"))
@@ -225,8 +237,9 @@ func TestDriversValuesKeepWhatTheAccountsNeed(t *testing.T) {
 	}
 }
 
+// The last steps restart the node plugins, which would break an nbd mount.
 func TestLastStepsWaitForUserspaceMounts(t *testing.T) {
-	f := installed(t)
+	f := withEveryKind(t)
 	f.replaceOperator()
 	f.attachVolume("mounter: rbd-nbd")
 	f.expectScreen(f.report().String(), "Blockers:\n  PersistentVolume data", "!drivers-values.yaml")

@@ -13,13 +13,19 @@ import (
 // The user of osd.0 was removed, and the key of osd.1 changed. osd.2 fails for another reason.
 func TestOSDWithRejectedKeyStartsAgain(t *testing.T) {
 	const rejected = "monclient(hunting): handle_auth_bad_method server allowed_methods [2] but i only support [2]"
-	f := newFixture(t, nil)
+	f := newFixture(t)
 	f.Core("sdb")
 	f.reconcile()
 	caps := must(auth.New(f.ceph).Get(t.Context(), "osd.0")).Caps
 	f.check(auth.Remove("osd.0").Do(t.Context(), f.ceph))
 	f.check(auth.Rotate("osd.1", "").Do(t.Context(), f.ceph))
-	for _, c := range []struct{ id, log, restarted string }{{"0", rejected, "osd-0"}, {"1", rejected, "osd-1"}, {"2", "unable to read label", ""}} {
+
+	// log is the OSD's last message, and restarted is the Deployment that the operator must change, if any.
+	for _, c := range []struct{ id, log, restarted string }{
+		{id: "0", log: rejected, restarted: "osd-0"},
+		{id: "1", log: rejected, restarted: "osd-1"},
+		{id: "2", log: "unable to read label"},
+	} {
 		before := f.workloads()
 		f.Sim.Break("osd."+c.id, true)
 		must(f.Sim.Step(t.Context()))
@@ -31,6 +37,8 @@ func TestOSDWithRejectedKeyStartsAgain(t *testing.T) {
 		}
 		f.reconcile()
 		f.equal("restarted", c.restarted, f.restarted(before))
+
+		// The OSD can start again.
 		f.Sim.Break("osd."+c.id, false)
 		for _, pod := range list(f, &corev1.Pod{}) {
 			if pod.Labels[names.OSDIDLabel] == c.id {
@@ -38,6 +46,7 @@ func TestOSDWithRejectedKeyStartsAgain(t *testing.T) {
 			}
 		}
 		f.reconcile()
+
 		if c.restarted != "" {
 			user := must(auth.New(f.ceph).Get(t.Context(), "osd."+c.id))
 			secret := get(f, &corev1.Secret{ObjectMeta: meta(get(f, daemon(c.restarted)).Annotations[names.KeyringAnnotation])})
@@ -45,5 +54,6 @@ func TestOSDWithRejectedKeyStartsAgain(t *testing.T) {
 			f.equal("caps", caps, user.Caps)
 		}
 	}
+
 	f.expectReady()
 }

@@ -39,6 +39,7 @@ func finishWithHelm(t testing.TB) []string {
 }
 
 // TestRebuildAfterSwitch follows the guide to its end, and installs the resulting files on an empty API server.
+// The CSI drivers must be the same on both.
 func TestRebuildAfterSwitch(t *testing.T) {
 	testlevel.Integration(t)
 	t.Parallel()
@@ -90,7 +91,6 @@ func installRook(t *testing.T, bin string, o origin) terminal {
 		term.Cluster.Spec.HealthCheck.MuteHealthWarning = nil
 	}
 
-	// Until 1.19.4 the image set is not part of the chart.
 	manifest := strings.ReplaceAll(string(must(os.ReadFile(term.dir+"/rook/operator.yaml"))), "v1.20.6", o.rook)
 	if !term.Before(21) {
 		// Rook 1.21 has the same images as Castellan, so no step of the migration changes one.
@@ -100,8 +100,11 @@ func installRook(t *testing.T, bin string, o origin) terminal {
 			}
 		}
 	}
+
+	// Until 1.19.4 the image set is not part of the chart.
 	documents := strings.Split(manifest, "\n---\n")
 	if term.Before(20) {
+		// The second document is the ConfigMap with the image set.
 		term.create(documents[1])
 		documents = slices.Delete(documents, 1, 2)
 	}
@@ -258,6 +261,7 @@ func (f *fixture) csiView() map[string]any {
 	return view
 }
 
+// expectOnlyUsersPins checks that every CSI image is Castellan's default, except the registrar, which the user has pinned.
 func (term terminal) expectOnlyUsersPins() {
 	term.T.Helper()
 	want := layout.BuiltInImages()

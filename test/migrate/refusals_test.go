@@ -24,6 +24,7 @@ func documentedRefusals() (rules []string) {
 	return slices.Sorted(slices.Values(rules))
 }
 
+// The names of the refusals in the source must be exactly those in docs/reference/differences.md.
 func TestEveryRefusalIsDocumented(t *testing.T) {
 	rules := map[string]bool{}
 	for _, file := range append(must(filepath.Glob("../../internal/validate/*/*.go")), "../../internal/plugin/migrate/refusals.go") {
@@ -31,27 +32,32 @@ func TestEveryRefusalIsDocumented(t *testing.T) {
 			rules[string(call[1])] = true
 		}
 	}
+
 	if got, want := slices.Sorted(maps.Keys(rules)), documentedRefusals(); !slices.Equal(got, want) {
 		t.Errorf("the code has %v\nthe page has %v", got, want)
 	}
 }
 
+// Each documented refusal needs at least one input for which "migrate check" reports it.
 func TestCheckFindsEveryDocumentedRefusal(t *testing.T) {
-	f := installed(t)
+	f := withEveryKind(t)
 	respec := func(obj client.Object, fields string) func() { return func() { f.patch(obj, "spec: {"+fields+"}") } }
 	create := func(kind, namespace, name, fields string) func() {
 		return func() {
 			f.create("{apiVersion: ceph.rook.io/v1, kind: " + kind + ", metadata: {namespace: " + namespace + ", name: " + name + "}, spec: {" + fields + "}}")
 		}
 	}
+
 	type input struct {
 		change func()
-		// want is a part of the message. Unless the object is spared, the finding blocks.
-		want   string
-		spared bool
+		// want is a part of the message.
+		want string
+		// onlyWarns is set if the finding does not block the migration.
+		onlyWarns bool
 	}
 	const user, inStore = "CephObjectStoreUser", "store: my-store, clusterNamespace: " + ns
-	pool, nfs := &cephv1.CephBlockPool{ObjectMeta: meta("replicapool")}, &cephv1.CephNFS{ObjectMeta: meta("my")}
+	pool := &cephv1.CephBlockPool{ObjectMeta: meta("replicapool")}
+	nfs := &cephv1.CephNFS{ObjectMeta: meta("my")}
 	gateway := &cephv1.CephNVMeOFGateway{ObjectMeta: meta("gw")}
 	inputs := map[string][]input{
 		"FloatingMon":   {{change: respec(cluster(), "mon: {floatingMon: {name: c, configmapName: m}}"), want: "spec.mon.floatingMon"}},
@@ -101,30 +107,31 @@ func TestCheckFindsEveryDocumentedRefusal(t *testing.T) {
 		},
 		"ReservedUser": {
 			{change: create(user, ns, "rgw-admin-ops-user", inStore), want: "reserved"},
-			{change: create(user, ns, "obc-mine", inStore), want: "reserved", spared: true},
+			{change: create(user, ns, "obc-mine", inStore), want: "reserved", onlyWarns: true},
 		},
-		"Capabilities": {{change: create(user, "billing", "reporter", inStore+", capabilities: {usage: read}"), want: "spec.allowCapabilitiesInNamespaces", spared: true}},
+		"Capabilities": {{change: create(user, "billing", "reporter", inStore+", capabilities: {usage: read}"), want: "spec.allowCapabilitiesInNamespaces", onlyWarns: true}},
 		"TopicNamespace": {{
-			change: create("CephBucketTopic", "team", "t", "objectStoreName: my-store, objectStoreNamespace: "+ns), want: "allowUsersInNamespaces", spared: true,
+			change: create("CephBucketTopic", "team", "t", "objectStoreName: my-store, objectStoreNamespace: "+ns), want: "allowUsersInNamespaces", onlyWarns: true,
 		}},
 		"NotificationRegex": {{change: create("CephBucketNotification", ns, "r", "topic: t, filter: {keyFilters: [{name: regex, value: '(?i)a'}]}"), want: "keyFilters[0]"}},
 		"Size":              {{change: create(user, ns, "big", inStore+", displayName: "+strings.Repeat("x", 130<<10)), want: "128 KiB"}},
 	}
+
 	f.equal("refusals with an input", documentedRefusals(), slices.Sorted(maps.Keys(inputs)))
 	for rule, list := range inputs {
 		for _, in := range list {
-			f.Client = f.store.Fork().Client()
+			f.useFreshCopy()
 			in.change()
 			if r := f.report(); !slices.ContainsFunc(r.Unsupported, func(got migrate.Finding) bool {
-				return strings.HasSuffix(got.Message, "["+rule+"]") && strings.Contains(got.Message, in.want) && got.Blocking != in.spared
+				return strings.HasSuffix(got.Message, "["+rule+"]") && strings.Contains(got.Message, in.want) && got.Blocking != in.onlyWarns
 			}) {
-				t.Errorf("%s: want %q, blocking=%v:\n%s", rule, in.want, !in.spared, r)
+				t.Errorf("%s: want %q, blocking=%v:\n%s", rule, in.want, !in.onlyWarns, r)
 			}
 		}
 	}
 
 	// Castellan accepts these as Rook does. A Go client sends the empty capabilities.
-	f.Client = f.store.Fork().Client()
+	f.useFreshCopy()
 	respec(cluster(), "dataDirHostPath: /var/lib/ceph, storage: {config: {journalSizeMB: '1'}}")()
 	respec(pool, "replicated: {size: 1}, parameters: {compression_mode: fast}")()
 	respec(gateway, "ports: {monitorPort: 1}")()
@@ -132,7 +139,7 @@ func TestCheckFindsEveryDocumentedRefusal(t *testing.T) {
 	create("CephFilesystemSubVolumeGroup", ns, "g", "filesystemName: myfs, name: csi")()
 	for _, got := range f.report().Unsupported {
 		if got.Blocking || regexp.MustCompile(`\[[A-Z]\w+\]$`).MatchString(got.Message) {
-			t.Errorf("refused: %+v", got)
+			t.Errorf("finding = %+v, want no refusal", got)
 		}
 	}
 }

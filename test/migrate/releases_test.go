@@ -20,11 +20,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin/migrate"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
-// origin is where a cluster comes from. See rook.Builder for bornLongAgo.
+// origin has the versions of Rook and Ceph that a cluster runs. bornLongAgo adds what upgrades have left alone since Rook 1.2.
 type origin struct {
 	rook, ceph  string
 	bornLongAgo bool
@@ -44,6 +43,7 @@ func ofRelease(t *testing.T, o origin) *fixture {
 	for _, node := range f.Cluster.Spec.Storage.Nodes {
 		f.Sim.AddDisk(node.Name, "sdc")
 	}
+
 	f.install("common", "operator")
 	f.Accounts()
 	f.Core("sdb", "sdc")
@@ -56,13 +56,17 @@ func ofRelease(t *testing.T, o origin) *fixture {
 	if !f.Before(19) {
 		f.NVMeOF()
 	}
-	if f.Before(17) { // its finalizer rewrites the spec after Rook has noted the generation
+
+	// Before 1.17, adding the finalizer rewrites a pool's spec after Rook has noted the generation.
+	if f.Before(17) {
 		f.patch(&cephv1.CephBlockPool{ObjectMeta: meta("replicapool")}, `spec: {erasureCoded: {codingChunks: 0, dataChunks: 0}, quotas: {}, crushRoot: default}`)
 	}
 	f.Settle()
 	return f
 }
 
+// A cluster of each release is adopted, and must then get through everyday operations without Rook's RBAC: a restart of all pods, a
+// drain of each node, and the replacement of a disk.
 func TestAdoptReleases(t *testing.T) {
 	for name, o := range map[string]origin{
 		"1.14":          {rook: "v1.14.12", ceph: "18.2.7"},
@@ -83,6 +87,7 @@ func TestAdoptReleases(t *testing.T) {
 			if r := f.report(); !r.Ready {
 				t.Fatalf("want the check to pass:\n%s", r)
 			}
+
 			kept := f.keptCSIAccounts()
 			f.replaceRBAC()
 			for _, manifest := range kept {
@@ -90,7 +95,7 @@ func TestAdoptReleases(t *testing.T) {
 			}
 			f.adopt()
 			f.expectTakenOver()
-			f.expectOwnPods("rook-ceph-mgr", f.Cluster.Spec.CephVersion.Image)
+			f.expectCastellanPods("rook-ceph-mgr", f.Cluster.Spec.CephVersion.Image)
 
 			f.restartPods()
 			f.reconcile()
@@ -100,9 +105,10 @@ func TestAdoptReleases(t *testing.T) {
 			}
 			f.replaceOSD()
 
+			// Removing the annotation asks for Castellan's pod.
 			f.patch(daemon("osd-2"), `metadata: {annotations: {`+names.AdoptedAnnotation+`: null}}`)
 			f.reconcile()
-			f.expectOwnPods("rook-ceph-osd-2", f.Cluster.Spec.CephVersion.Image)
+			f.expectCastellanPods("rook-ceph-osd-2", f.Cluster.Spec.CephVersion.Image)
 			f.equal("resources of osd.2", f.OSDResources, get(f, daemon("osd-2")).Spec.Template.Spec.Containers[0].Resources)
 			get(f, daemon("mds-myfs-b"))
 			f.expectPodsRun()
@@ -124,6 +130,7 @@ func (f *fixture) replaceRBAC() {
 			}
 		}
 	}
+
 	f.Sim.ContainerFails = func(d *appsv1.Deployment) bool { return f.Lacks(&d.Spec.Template.Spec) != "" }
 }
 
@@ -134,6 +141,7 @@ func (f *fixture) expectPodsRun() {
 			f.T.Fatalf("%s has %d ready pods and lacks %q, want it to run and be able to start", d.Name, d.Status.ReadyReplicas, lacks)
 		}
 	}
+
 	for _, d := range list(f, &appsv1.DaemonSet{}) {
 		f.equal("what "+d.Name+" lacks", "", f.Lacks(&d.Spec.Template.Spec))
 	}
@@ -144,6 +152,7 @@ func (f *fixture) restartPods() {
 	for _, pod := range list(f, &corev1.Pod{}) {
 		f.check(f.Client.Delete(f.T.Context(), pod))
 	}
+
 	f.Settle()
 }
 
@@ -157,6 +166,7 @@ func (f *fixture) reconcileUntil(what string, done func() bool) {
 		f.now = f.now.Add(time.Minute)
 		f.reconcile()
 	}
+
 	f.T.Fatalf("want %s; the cluster's status is:\n%s", what, must(yaml.Marshal(get(f, cluster()).Status)))
 }
 
@@ -191,13 +201,13 @@ func (f *fixture) replaceOSD() {
 		_, now := f.Sim.DiskOfOSD(uuid())
 		return now == blank && slices.Contains(f.ceph.RunningOSDs(), 0)
 	})
-	f.expectOwnPods("rook-ceph-osd-0", uuid())
+	f.expectCastellanPods("rook-ceph-osd-0", uuid())
 }
 
 // If the switch is interrupted and the pods restart, no mgr pod is ready when Castellan starts.
 func TestMgrsAreReplacedStandbyFirst(t *testing.T) {
 	for _, interrupted := range []bool{false, true} {
-		f := newFixture(t, nil)
+		f := newFixture(t)
 		f.Accounts()
 		f.Core("sdb")
 		f.replaceRBAC()
@@ -212,8 +222,9 @@ func TestMgrsAreReplacedStandbyFirst(t *testing.T) {
 	}
 }
 
+// Rook 1.18 runs a standby MDS that the spec does not mention. Adoption keeps it until standbyCount says otherwise.
 func TestImpliedStandbysStayUntilTheSpecCountsThem(t *testing.T) {
-	f := newFixture(t, nil)
+	f := newFixture(t)
 	f.Release = "v1.18.8"
 	f.Core("sdb")
 	f.File()
@@ -224,12 +235,15 @@ func TestImpliedStandbysStayUntilTheSpecCountsThem(t *testing.T) {
 	f.equal("removed", "mds-myfs-b", f.restarted(before))
 }
 
+// Each case changes the versions in a copy of a cluster of Rook 1.16.
 func TestCheckReleases(t *testing.T) {
 	f := ofRelease(t, origin{rook: "v1.16.9", ceph: "18.2.7"})
-	f.equal("deleteUnusedCrushRules", false, must(migrate.Read(t.Context(), f.Client, ns, true)).Values()["deleteUnusedCrushRules"])
+	f.equal("deleteUnusedCrushRules", false, f.installation().Values()["deleteUnusedCrushRules"])
 	image := func(image string) {
 		f.patch(daemon("operator"), `spec: {template: {spec: {containers: [{name: o, image: "`+image+`", args: [ceph, operator]}]}}}`)
 	}
+
+	// label sets a label on the Deployments whose names begin with "rook-ceph-" and prefix.
 	label := func(prefix, label string) {
 		for _, d := range list(f, &appsv1.Deployment{}) {
 			if strings.HasPrefix(d.Name, "rook-ceph-"+prefix) {
@@ -237,43 +251,64 @@ func TestCheckReleases(t *testing.T) {
 			}
 		}
 	}
+
 	kubelet := func(node, version string) {
 		f.patch(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}, `status: {nodeInfo: {kubeletVersion: `+version+`}}`)
 	}
+
+	// Without a tag, only the daemons' labels show Rook's version.
 	image("rook/ceph@sha256:1234")
 	for name, c := range map[string]struct {
-		change            func()
-		blocked, standsBy bool
-		want              string
+		change func()
+		// blocked is whether the check fails.
+		blocked bool
+		// standsBy is whether the operator, if it were started anyway, would leave the cluster to Rook.
+		standsBy bool
+		// want is a part of the check's output.
+		want string
 	}{
-		"too old": {func() { label("", "rook-version: v1.13.10") }, true, true, "upgrade to Rook 1.14 first"},
-		"too new": {func() { label("", "rook-version: v1.22.0") }, true, true, "use a newer Castellan"},
-		"a pool is two generations behind": {func() {
-			f.patch(&cephv1.CephBlockPool{ObjectMeta: meta("replicapool")}, `spec: {deviceClass: ssd}`)
-		}, true, false, "has not finished applying generation 3"},
+		"too old": {change: func() { label("", "rook-version: v1.13.10") }, blocked: true, standsBy: true, want: "upgrade to Rook 1.14 first"},
+		"too new": {change: func() { label("", "rook-version: v1.22.0") }, blocked: true, standsBy: true, want: "use a newer Castellan"},
+		"a pool is two generations behind": {
+			change: func() {
+				f.patch(&cephv1.CephBlockPool{ObjectMeta: meta("replicapool")}, `spec: {deviceClass: ssd}`)
+			},
+			blocked: true,
+			want:    "has not finished applying generation 3",
+		},
 		"newest": {change: func() {
 			label("", "rook-version: v1.21.0")
 			f.patch(&cephv1.CephBlockPool{ObjectMeta: meta("replicapool")}, `status: {observedGeneration: 2}`)
 		}},
 		"unknown":            {change: func() { label("", "rook-version: 0.0.0") }, want: "Rook 1.14 to 1.21"},
 		"a mirror's own tag": {change: func() { image("mirror:5000/storage:v1.2.3") }},
-		"upgrade not begun":  {func() { image("rook/ceph:v1.17.0") }, true, false, "let Rook finish its upgrade"},
-		"upgrade half done":  {func() { label("mon", "rook-version: v1.17.0") }, true, false, "from 1.16 to 1.17"},
+		"upgrade not begun":  {change: func() { image("rook/ceph:v1.17.0") }, blocked: true, want: "let Rook finish its upgrade"},
+		"upgrade half done":  {change: func() { label("mon", "rook-version: v1.17.0") }, blocked: true, want: "from 1.16 to 1.17"},
 		"a dead daemon stayed behind": {change: func() {
 			label("mon-c", "rook-version: v1.9.0")
 			f.patch(daemon("mon-c"), `status: {readyReplicas: 0}`)
 		}},
-		"all mons stayed behind": {func() {
-			label("mon", "rook-version: v1.9.0")
-			for _, id := range []string{"a", "b", "c"} {
-				f.patch(daemon("mon-"+id), `status: {readyReplicas: 0}`)
-			}
-		}, true, true, "Rook 1.9 is too old"},
-		"Ceph 17": {func() {
-			label("", "ceph-version: 17.2.7-0")
-			f.patch(cluster(), `status: {version: {version: 17.2.7-0}}`)
-		}, true, true, "have Rook upgrade it"},
-		"old Kubernetes": {func() { kubelet("node1", "v1.31.4+k3s1") }, true, false, "upgrade to 1.32"},
+		"all mons stayed behind": {
+			change: func() {
+				label("mon", "rook-version: v1.9.0")
+				for _, id := range []string{"a", "b", "c"} {
+					f.patch(daemon("mon-"+id), `status: {readyReplicas: 0}`)
+				}
+			},
+			blocked:  true,
+			standsBy: true,
+			want:     "Rook 1.9 is too old",
+		},
+		"Ceph 17": {
+			change: func() {
+				label("", "ceph-version: 17.2.7-0")
+				f.patch(cluster(), `status: {version: {version: 17.2.7-0}}`)
+			},
+			blocked:  true,
+			standsBy: true,
+			want:     "have Rook upgrade it",
+		},
+		"old Kubernetes": {change: func() { kubelet("node1", "v1.31.4+k3s1") }, blocked: true, want: "upgrade to 1.32"},
 		"one old node": {change: func() {
 			kubelet("node1", "v1.31.4")
 			kubelet("node2", "v1.32.0")
@@ -281,7 +316,7 @@ func TestCheckReleases(t *testing.T) {
 		"old strategy": {change: func() { f.patch(daemon("operator"), `spec: {strategy: {type: RollingUpdate}}`) }, want: `"rollingUpdate":null`},
 		"old claim":    {change: func() {}, want: "spec.additionalConfig.bucketMaxSize"},
 	} {
-		f.Client = f.store.Fork().Client()
+		f.useFreshCopy()
 		c.change()
 		if r := f.report(); r.Ready == c.blocked || !strings.Contains(r.String(), c.want) {
 			t.Errorf("%s: want blocked=%t and %q:\n%s", name, c.blocked, c.want, r)

@@ -15,7 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
-// selfHealing creates a manifest just before the plugin creates its copy, as Argo CD does once the commit is reverted.
+// selfHealing is a client that creates the manifest from Git just before the plugin creates its own copy of the resource, as Argo CD
+// does once the commit is reverted.
 type selfHealing struct {
 	asAdmin
 	manifest *unstructured.Unstructured
@@ -31,6 +32,7 @@ func (s selfHealing) Create(ctx context.Context, obj client.Object, opts ...clie
 	return s.asAdmin.Create(ctx, obj, opts...)
 }
 
+// Argo CD recreates a deleted account first, without its status. restore-deleted must still give it back its account ID.
 func TestRestoreDeletedWhileGitOpsRecreates(t *testing.T) {
 	testlevel.Slow(t)
 	g := inUse(t)

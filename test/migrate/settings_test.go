@@ -21,6 +21,7 @@ func captured[T any](file string) (value T) {
 	return value
 }
 
+// optionValues returns the values of Ceph's options, by "who name".
 func optionValues(options []config.Option) map[string]string {
 	values := map[string]string{}
 	for _, o := range options {
@@ -29,32 +30,38 @@ func optionValues(options []config.Option) map[string]string {
 	return values
 }
 
-// expectSameOptions expects the OSDs' shutdown timeouts, and allows the dashboard's key for all realms to become that of its realm.
+// expectSameOptions checks that adoption has changed Ceph's options in only two ways. It adds the OSDs' shutdown timeouts, and it
+// may turn the dashboard's RGW keys into maps that have the same key for the realm "world".
 func (f *fixture) expectSameOptions(before, after []config.Option) {
 	f.T.Helper()
-	want, got := optionValues(before), optionValues(after)
+	want := optionValues(before)
+	got := optionValues(after)
 	want["osd osd_mon_shutdown_timeout"], want["osd osd_fast_shutdown_timeout"] = "20", "0"
 	for name, value := range want {
 		if strings.Contains(name, "RGW_API_") && strings.Contains(got[name], `"world":"`+value+`"`) {
 			got[name] = value
 		}
 	}
+
 	f.equal("options", want, got)
 }
 
 // The other tests prove something only if the fixture has what Rook leaves in Ceph.
 func TestFixtureIsWhatRookLeaves(t *testing.T) {
-	f := newFixture(t, nil)
+	f := newFixture(t)
 	f.Cluster.Spec.Dashboard = cephv1.DashboardSpec{}
 	f.Core("sdb")
 	f.Block()
 	f.File()
 	f.Object()
 	f.Settle()
+
 	f.equal("options", optionValues(captured[[]config.Option]("config-dump")), optionValues(must(config.New(f.ceph).Dump(t.Context()))))
+
 	modules := must(mgr.New(f.ceph).Modules(t.Context()))
 	modules.Disabled = nil
 	f.equal("modules", captured[mgr.Modules]("mgr-module-ls"), modules)
+
 	caps := func(users []auth.Entity) map[string]auth.Caps {
 		all := map[string]auth.Caps{}
 		for _, u := range users {
@@ -62,28 +69,34 @@ func TestFixtureIsWhatRookLeaves(t *testing.T) {
 		}
 		return all
 	}
+
 	f.equal("users", caps(captured[[]auth.Entity]("auth-ls")), caps(must(auth.New(f.ceph).List(t.Context()))))
 	f.adopt()
 }
 
-// Enabling or disabling a module restarts the active mgr, and adopt allows neither.
+// Other settings of the dashboard and the log collector are adopted without a change, too. In particular, no mgr module is enabled
+// or disabled, which would restart the active mgr.
 func TestAdoptOtherSettings(t *testing.T) {
 	for _, dashboard := range []cephv1.DashboardSpec{{Enabled: true}, {Enabled: true, SSL: true, Port: 9000}} {
-		f := newFixture(t, nil)
-		f.Cluster.Spec.Dashboard, f.Cluster.Spec.LogCollector.Enabled = dashboard, true
+		f := newFixture(t)
+		f.Cluster.Spec.Dashboard = dashboard
+		f.Cluster.Spec.LogCollector.Enabled = true
 		f.Core("sdb")
 		f.adopt()
 	}
 }
 
+// Adoption deletes the version Jobs that Rook has left. A user's Job stays, even if it has a similar name or the same
+// ServiceAccount.
 func TestAdoptionDeletesVersionJobs(t *testing.T) {
-	f := newFixture(t, nil)
+	f := newFixture(t)
 	f.Core("sdb")
 	f.VersionJobs()
 	for name, account := range map[string]string{"my-detect-version": "default", "other": "rook-ceph-cmd-reporter"} {
 		f.create(`{apiVersion: batch/v1, kind: Job, metadata: {namespace: rook-ceph, name: ` + name + `},
   spec: {template: {spec: {serviceAccountName: ` + account + `, containers: [{name: main}]}}}}`)
 	}
+
 	f.adopt()
 	var left []string
 	for _, j := range list(f, &batchv1.Job{}) {

@@ -18,8 +18,9 @@ func nodeNamed(name string) *corev1.Node {
 	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
 }
 
+// Each case patches the cluster's spec, node1, or both. The check must have exactly one warning about it.
 func TestCheckNamesStorageDifferences(t *testing.T) {
-	f := installed(t)
+	f := withEveryKind(t)
 	for _, c := range []struct{ name, spec, node, want string }{
 		{
 			name: "only placement.osd tolerates a node's taint",
@@ -84,7 +85,7 @@ func TestCheckNamesStorageDifferences(t *testing.T) {
 			want: "topology label",
 		},
 	} {
-		f.Client = f.store.Fork().Client()
+		f.useFreshCopy()
 		f.patch(cluster(), "spec: {"+c.spec+"}")
 		f.patch(nodeNamed("node1"), c.node)
 		if got := f.report().Unsupported; len(got) != 1 || got[0].Blocking || !strings.Contains(got[0].Message, c.want) {
@@ -93,8 +94,10 @@ func TestCheckNamesStorageDifferences(t *testing.T) {
 	}
 }
 
+// Rook has left wrong labels on the OSDs. Adoption corrects them without a restart. The resources of the real device class apply
+// only once the spec asks for that class.
 func TestCorrectedOSDLabelsRestartNothing(t *testing.T) {
-	f := newFixture(t, nil)
+	f := newFixture(t)
 	f.check(yaml.Unmarshal([]byte("osd-ssd: {limits: {memory: 8Gi}}"), &f.Cluster.Spec.Resources))
 	f.Core("sdb")
 	const wrong = `metadata: {labels: {device-class: hdd, encrypted: "true"}}`
@@ -102,7 +105,9 @@ func TestCorrectedOSDLabelsRestartNothing(t *testing.T) {
 		patch := must(yaml.YAMLToJSON([]byte("{" + wrong + ", spec: {template: {" + wrong + "}}}")))
 		f.check(f.Client.Patch(t.Context(), daemon(name), client.RawPatch(types.MergePatchType, patch), client.FieldOwner("rook")))
 	}
+
 	f.Settle()
+
 	before := f.workloads()
 	f.reconcile()
 	f.equal("restarted by adoption", "mgr-a mgr-b", f.restarted(before))
@@ -114,8 +119,9 @@ func TestCorrectedOSDLabelsRestartNothing(t *testing.T) {
 	f.equal("memory of the requested class", "8Gi", get(f, daemon("osd-0")).Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String())
 }
 
+// node4 has the same name for its region and its zone, which CRUSH cannot hold. It gets no OSD until a label is corrected.
 func TestTopologyIsRefusedBeforeADiskIsWritten(t *testing.T) {
-	f := newFixture(t, nil)
+	f := newFixture(t)
 	f.Core("sdb")
 	f.reconcile()
 	f.Sim.AddNode("node4", corev1.LabelTopologyRegion, "same", corev1.LabelTopologyZone, "same")
