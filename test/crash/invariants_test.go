@@ -383,7 +383,7 @@ func (i *invariants) checkPGsActive() error {
 	return nil
 }
 
-// checkMonBudget checks that the mons' PDB allows at most one eviction while there are up to three mons.
+// checkMonBudget checks that the mons' PDB allows at most one eviction of up to three mons, and two of five.
 func (i *invariants) checkMonBudget(ctx context.Context) error {
 	var pdb policyv1.PodDisruptionBudget
 	err := i.fixture.client.Get(ctx, client.ObjectKey{Namespace: i.fixture.ns, Name: "rook-ceph-mon-pdb"}, &pdb)
@@ -394,11 +394,9 @@ func (i *invariants) checkMonBudget(ctx context.Context) error {
 		return err
 	}
 
-	most := 1
-	if len(i.listedMons) >= 5 {
-		most = 2
-	}
-	if got := pdb.Spec.MaxUnavailable.IntValue(); got > most && len(i.listedMons) <= 3 {
+	// An even number is listed only while a mon is added or removed, and gets the limit of the next odd number.
+	most := max(1, len(i.listedMons)/2)
+	if got := pdb.Spec.MaxUnavailable.IntValue(); got > most {
 		return fmt.Errorf("rule one-mon-disruption: %d of %d mons may be drained at once", got, len(i.listedMons))
 	}
 	return nil
