@@ -73,11 +73,32 @@ func (r redactor) learn(value string) {
 	for _, v := range append(strings.Split(value, "\n"), value) {
 		r.known.Insert(base64.StdEncoding.EncodeToString([]byte(v)))
 		v = strings.TrimSpace(v)
-		if v != "" {
-			quoted, _ := json.Marshal(v) // a string always encodes
-			r.known.Insert(v, string(quoted[1:len(quoted)-1]), url.QueryEscape(v))
+		if v == "" {
+			continue
+		}
+		r.known.Insert(v, url.QueryEscape(v))
+
+		// A value is escaped twice if it is in JSON text, such as an annotation, that is itself a string in a JSON file.
+		for _, once := range jsonEscapes(v) {
+			r.known.Insert(once)
+			r.known.Insert(jsonEscapes(once)...)
 		}
 	}
+}
+
+// jsonEscapes returns both forms that text can have inside a JSON string. Go's encoder escapes <, > and & by default, and
+// most others do not.
+func jsonEscapes(text string) (forms []string) {
+	for _, escapeHTML := range []bool{true, false} {
+		var quoted strings.Builder
+		encoder := json.NewEncoder(&quoted)
+		encoder.SetEscapeHTML(escapeHTML)
+		_ = encoder.Encode(text) // a string always encodes
+
+		form := strings.TrimPrefix(quoted.String(), `"`)
+		forms = append(forms, strings.TrimSuffix(form, "\"\n"))
+	}
+	return forms
 }
 
 // literals returns a replacer of everything learned so far.
