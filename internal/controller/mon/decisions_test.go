@@ -61,6 +61,8 @@ func TestDecisions(t *testing.T) {
 				}
 			case "Delete":
 				planDeletion(cl, given.Observed, step, &result)
+			default:
+				t.Errorf("a row has Ask=%q, want Remove, Rebuild, Empty, Abandon or Delete", given.Ask)
 			}
 
 			summary := "deletes"
