@@ -196,16 +196,19 @@ func TestFailedQueryIsNotEmpty(t *testing.T) {
 	}
 }
 
-// An image that is created between Observe and the deletion keeps the pool. The test creates the image when
-// PersistentVolumes are first listed, which is the last read of Observe.
+// An image that is created between Observe and the deletion keeps the pool. The live check begins by reading the
+// CephBlockPool again, so the test creates the image at the first such read after Observe has listed the PersistentVolumes.
 func TestDeletionIsConfirmedLive(t *testing.T) {
 	f := newFixture(t)
 	p := blockPool("p", size3)
 	f.Play(t, childtest.Create(p))
 
-	created := false
-	f.Store.Fail(func(_, kind string, _ kit.Key) error {
-		if strings.HasPrefix(kind, "PersistentVolume") && !created {
+	observed, created := false, false
+	f.Store.Fail(func(verb, kind string, _ kit.Key) error {
+		if strings.HasPrefix(kind, "PersistentVolume") {
+			observed = true
+		}
+		if observed && !created && verb == "get" && kind == "CephBlockPool" {
 			created = true
 			f.Ceph.PutImage(cephtest.Image{Pool: "p", Name: "late"})
 		}
