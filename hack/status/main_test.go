@@ -37,8 +37,8 @@ func TestStates(t *testing.T) {
 		feature string
 		// recorded are the lines already in the results file, and added are those of a new run.
 		recorded, added string
-		// want is a part of the status page, or of the error.
-		want string
+		// want is a part of the status page. A case that must fail has wantErr instead, which is a part of the error.
+		want, wantErr string
 	}{
 		"passed": {feature: "tests: TestA", recorded: line("pass", "02"), want: "| Works | Real Ceph, 2 January 2026 |"},
 		"the oldest of two": {
@@ -56,7 +56,7 @@ func TestStates(t *testing.T) {
 		"one of two":          {feature: "tests: TestA TestB", recorded: line("pass", "02"), want: "| No recorded result |  |"},
 		"before the feature":  {feature: "tests: TestA, since: 2026-01-03T00:00:00Z", recorded: line("pass", "02"), want: "| No recorded result |"},
 		"failed later":        {feature: "tests: TestA", recorded: line("pass", "02"), added: line("fail", "03"), want: "| **Lab test failed** |"},
-		"no cause":            {feature: "tests: TestA", added: unexplained, want: "find out why"},
+		"no cause":            {feature: "tests: TestA", added: unexplained, wantErr: "find out why"},
 		"none, but on record": {feature: "tests: TestA", recorded: unexplained, want: "| **Lab test failed** |"},
 		"failed earlier":      {feature: "tests: TestA", recorded: line("pass", "02"), added: line("fail", "01"), want: "| Works |"},
 		"a part passed":       {feature: "tests: TestA", added: part("pass", "02"), want: "| No recorded result |"},
@@ -71,9 +71,9 @@ func TestStates(t *testing.T) {
 		"simulated":           {feature: "tests: test/a/TestA", recorded: line("pass", "02"), want: "| Simulation only |  |"},
 		"unit":                {feature: "tests: internal/a/TestA", want: "| Unit tests only |"},
 		"no tests":            {feature: "limits: none", want: "| Untested |"},
-		"no such test":        {feature: "tests: TestC", want: "has no test TestC"},
-		"a state by hand":     {feature: "state: Works", want: "unknown field"},
-		"not a results file":  {feature: "tests: TestA", added: "TestA passed\n", want: "no result of make qualify"},
+		"no such test":        {feature: "tests: TestC", wantErr: "has no test TestC"},
+		"a state by hand":     {feature: "state: Works", wantErr: "unknown field"},
+		"not a results file":  {feature: "tests: TestA", added: "TestA passed\n", wantErr: "no result of make qualify"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
@@ -96,11 +96,15 @@ func TestStates(t *testing.T) {
 			}
 
 			// The new results are given twice, which must not record them twice.
-			if err := run([]string{"new.tsv", "new.tsv"}); err != nil {
-				if !strings.Contains(err.Error(), c.want) {
-					t.Fatal(err)
+			err := run([]string{"new.tsv", "new.tsv"})
+			if c.wantErr != "" {
+				if err == nil || !strings.Contains(err.Error(), c.wantErr) {
+					t.Fatalf("got the error %v, want one with %q", err, c.wantErr)
 				}
 				return
+			}
+			if err != nil {
+				t.Fatal(err)
 			}
 
 			// A run without new results shows that they were saved.
