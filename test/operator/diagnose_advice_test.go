@@ -124,6 +124,16 @@ func TestPoolWithoutEnoughHostsNamesTheEdit(t *testing.T) {
 	w.why("pool/vms", "warning|pool vms: cannot become clean*|POOL_NEARFULL: *")
 }
 
+// osd.1 is down and out, and the other OSD of its host has taken over its data.
+func TestRecoveredPoolReportsNoDegradedPGs(t *testing.T) {
+	w := newWorld(t)
+	w.ceph.StopOSD(1)
+	w.must(ceph.Discard(w.ceph.Mon(t.Context(), ceph.Cmd("osd out", "ids", []string{"1"}))))
+	w.ceph.Tick(100)
+
+	w.contains(w.answerAbout("pool/vms"), "its PGs are clean, but not all of its OSDs are up")
+}
+
 // Node n2 reports three unused disks. Only the one with old data is worth a warning, which concerns the cluster only once Ceph lacks
 // OSDs.
 func TestUsedDiskIsNamedWhenOSDsAreLacking(t *testing.T) {

@@ -196,8 +196,10 @@ func (q *inquiry) placementGroups(namespace string, pool osd.Pool) *Finding {
 		return f.is(Problem, "I/O may block: an OSD is flapping")
 	case slices.ContainsFunc(down, func(id string) bool { return q.downInCeph(namespace, "osd", id) == "" }):
 		return f.is(Problem, "I/O may block: Ceph still counts on OSDs whose pods are not ready")
-	case count.unclean > 0 || len(down) > 0:
+	case count.unclean > 0:
 		f.is(Warning, "serves I/O; %d of %d PGs are degraded or moving", count.unclean, pool.PGNum)
+	case len(down) > 0:
+		f.is(Warning, "serves I/O; its PGs are clean, but not all of its OSDs are up")
 	default:
 		// An OSD that has lost its weight or has moved to another host keeps the copies that have nowhere to go, so the PGs look clean.
 		return cmp.Or(q.domainShortage(namespace, pool, Warning), f.is(OK, "all PGs are active and clean"))
