@@ -134,6 +134,17 @@ func TestRecoveredPoolReportsNoDegradedPGs(t *testing.T) {
 	w.contains(w.answerAbout("pool/vms"), "its PGs are clean, but not all of its OSDs are up")
 }
 
+// The pool needs four copies to serve I/O, and there are three hosts.
+func TestPoolWithoutEnoughHostsSaysThatIOBlocks(t *testing.T) {
+	w := newWorld(t)
+	for _, setting := range []string{"size", "min_size"} {
+		w.must(ceph.Discard(w.ceph.Mon(t.Context(), ceph.Cmd("osd pool set", "pool", "vms", "var", setting, "val", "4"))))
+	}
+	w.ceph.Tick(20)
+
+	w.why("pool/vms", "problem|pool vms: cannot become clean: it needs 4 failure domains*PGs serve no I/O* => add another host*")
+}
+
 // Node n2 reports three unused disks. Only the one with old data is worth a warning, which concerns the cluster only once Ceph lacks
 // OSDs.
 func TestUsedDiskIsNamedWhenOSDsAreLacking(t *testing.T) {

@@ -211,6 +211,9 @@ func (q *inquiry) placementGroups(namespace string, pool osd.Pool) *Finding {
 		return f
 	}
 	if shortage := q.domainShortage(namespace, pool, f.State); shortage != nil {
+		if count.inactive > 0 {
+			shortage.Message += "; " + f.Message // the shortage alone does not say that I/O blocks
+		}
 		return shortage
 	}
 	if out := ofThisPool(inCeph.outOSDs()); len(out) > 0 {
