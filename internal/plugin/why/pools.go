@@ -52,30 +52,46 @@ func (q *inquiry) pool(namespace, name string) *Finding {
 	inCeph := q.ceph(namespace)
 	f.needs(inCeph.outdatedMap())
 
-	i := slices.IndexFunc(inCeph.osdMap.Pools, func(p osd.Pool) bool { return p.Name == name })
-	switch {
-	case inCeph.noQuorum:
+	if inCeph.noQuorum {
 		return f.is(Problem, "unavailable").needs(q.cluster(namespace))
-	case inCeph.failure != nil:
+	}
+	// Ceph could not be asked, so the status of the CephBlockPool is the best evidence, if there is one.
+	if inCeph.failure != nil {
 		return f.is(Unknown, "not checked").needs(cmp.Or(q.blockPool(f, namespace, name), inCeph.failure))
-	case i < 0 && inCeph.osdMapAge > 0:
-		return f.is(Unknown, "did not exist %s ago", inCeph.osdMapAge).needs(q.blockPool(f, namespace, name))
-	case i < 0:
-		var names []string
-		for _, p := range inCeph.osdMap.Pools {
-			names = append(names, p.Name)
-		}
-		f.absent = true
-		return f.is(Problem, "does not exist; Ceph has %s", cmp.Or(kit.Few(names), "no pools")).
-			suggest("create the pool, for example as a CephBlockPool in namespace %s", namespace).
-			needs(q.blockPool(f, namespace, name))
 	}
 
-	p := inCeph.osdMap.Pools[i]
-	if full := q.fullPool(namespace, p); full != nil {
-		return full.needs(f.DependsOn...)
+	i := slices.IndexFunc(inCeph.osdMap.Pools, func(p osd.Pool) bool { return p.Name == name })
+	if i < 0 {
+		return q.missingPool(f, namespace, name)
 	}
-	return q.withChecks(q.placementGroups(namespace, p).needs(q.crushMismatch(namespace)).needs(f.DependsOn...), namespace, inCeph.poolSubject(p))
+	pool := inCeph.osdMap.Pools[i]
+
+	// The steps below return findings of their own, which take over the note that the OSD map is outdated.
+	notes := f.DependsOn
+	if full := q.fullPool(namespace, pool); full != nil {
+		return full.needs(notes...)
+	}
+	pgs := q.placementGroups(namespace, pool).needs(q.crushMismatch(namespace)).needs(notes...)
+	return q.withChecks(pgs, namespace, inCeph.poolSubject(pool))
+}
+
+// missingPool completes and returns f, the finding about a pool that is not in the OSD map.
+func (q *inquiry) missingPool(f *Finding, namespace, name string) *Finding {
+	inCeph := q.ceph(namespace)
+
+	// The pool may have been created since the operator copied the map.
+	if inCeph.osdMapAge > 0 {
+		return f.is(Unknown, "did not exist %s ago", inCeph.osdMapAge).needs(q.blockPool(f, namespace, name))
+	}
+
+	var names []string
+	for _, p := range inCeph.osdMap.Pools {
+		names = append(names, p.Name)
+	}
+	f.absent = true
+	return f.is(Problem, "does not exist; Ceph has %s", cmp.Or(kit.Few(names), "no pools")).
+		suggest("create the pool, for example as a CephBlockPool in namespace %s", namespace).
+		needs(q.blockPool(f, namespace, name))
 }
 
 // poolAndOwner explains a pool, and what its CephBlockPool reports. A pool that works may still differ from its spec.
@@ -185,42 +201,51 @@ func (q *inquiry) placementGroups(namespace string, pool osd.Pool) *Finding {
 	}
 	count := countPGs(pgs, pool)
 
+	// A pool with OSDs that are down already has its cause, which was added above. Otherwise the cause is still to be found.
+	withCause := func(f *Finding) *Finding {
+		if len(down) > 0 {
+			return f
+		}
+		return q.explainUncleanPGs(f, namespace, pool, count, ofThisPool(inCeph.outOSDs()))
+	}
+	stillUpInCeph := func(id string) bool { return q.downInCeph(namespace, "osd", id) == "" }
+
 	// The worst state comes first. A flapping OSD's PGs look fine most of the time, and their clients hang anyway.
 	switch {
 	case len(osds) == 0:
 		return f.is(Problem, "its CRUSH rule matches no OSD").
 			suggest("add OSDs, or correct the pool's deviceClass and crushRoot").needs(q.unusedSelectedDisks(namespace)...)
 	case count.inactive > 0:
-		f.is(Problem, "%d of %d PGs serve no I/O: %s", count.inactive, pool.PGNum, kit.Few(slices.Sorted(maps.Keys(count.inactiveStates))))
+		states := kit.Few(slices.Sorted(maps.Keys(count.inactiveStates)))
+		return withCause(f.is(Problem, "%d of %d PGs serve no I/O: %s", count.inactive, pool.PGNum, states))
 	case len(ofThisPool(q.flappingOSDs(namespace))) > 0:
 		return f.is(Problem, "I/O may block: an OSD is flapping")
-	case slices.ContainsFunc(down, func(id string) bool { return q.downInCeph(namespace, "osd", id) == "" }):
+	case slices.ContainsFunc(down, stillUpInCeph):
 		return f.is(Problem, "I/O may block: Ceph still counts on OSDs whose pods are not ready")
 	case count.unclean > 0:
-		f.is(Warning, "serves I/O; %d of %d PGs are degraded or moving", count.unclean, pool.PGNum)
+		return withCause(f.is(Warning, "serves I/O; %d of %d PGs are degraded or moving", count.unclean, pool.PGNum))
 	case len(down) > 0:
-		f.is(Warning, "serves I/O; its PGs are clean, but not all of its OSDs are up")
-	default:
-		// An OSD that has lost its weight or has moved to another host keeps the copies that have nowhere to go, so the PGs look clean.
-		return cmp.Or(q.domainShortage(namespace, pool, Warning), f.is(OK, "all PGs are active and clean"))
+		return f.is(Warning, "serves I/O; its PGs are clean, but not all of its OSDs are up")
 	}
 
-	// Some PGs are not clean. The cause is the first that applies of: OSDs that are down, too few failure domains, and OSDs
-	// that are out. Without any of them, the states of the PGs decide the remedy.
-	if len(down) > 0 {
-		return f
-	}
+	// An OSD that has lost its weight or has moved to another host keeps the copies that have nowhere to go, so the PGs look clean.
+	return cmp.Or(q.domainShortage(namespace, pool, Warning), f.is(OK, "all PGs are active and clean"))
+}
+
+// explainUncleanPGs explains why a pool has PGs that are not clean although all its OSDs are up. f is the finding that counts
+// those PGs, and out lists the pool's OSDs that are out.
+func (q *inquiry) explainUncleanPGs(f *Finding, namespace string, pool osd.Pool, count pgCount, out []string) *Finding {
 	if shortage := q.domainShortage(namespace, pool, f.State); shortage != nil {
 		if count.inactive > 0 {
 			shortage.Message += "; " + f.Message // the shortage alone does not say that I/O blocks
 		}
 		return shortage
 	}
-	if out := ofThisPool(inCeph.outOSDs()); len(out) > 0 {
+	if len(out) > 0 {
 		return f.needs(asCausesOf(f.State, q.daemons(namespace, "osd", out))...)
 	}
 
-	// Pools share their OSDs, so they usually recover together.
+	// Pools share their OSDs, so they usually recover together. The key merges them into one root cause.
 	if f.State == Warning && count.remedy() == health.RecoveryRemedy {
 		f.causeKey = "recovery"
 	}
@@ -272,11 +297,12 @@ func (q *inquiry) domainShortage(namespace string, pool osd.Pool, state State) *
 // hiddenShortages explains the pools that lack failure domains although Ceph is healthy. Their PGs keep the copies that have
 // nowhere to go, such as on a disk that was moved, so they are remapped for good.
 func (q *inquiry) hiddenShortages(namespace string) []*Finding {
-	remapped, _ := q.ceph(namespace).status.PGMap.Except(func(state string) bool { return !pg.HasState(state, "remapped") })
-	if remapped == "" {
-		return nil
+	for _, pgs := range q.ceph(namespace).status.PGMap.ByState {
+		if pg.HasState(pgs.State, "remapped") {
+			return q.domainShortages(namespace, anyPool)
+		}
 	}
-	return q.domainShortages(namespace, anyPool)
+	return nil
 }
 
 // domainShortages warns of the matching pools that lack failure domains.
