@@ -72,12 +72,14 @@ type collector struct {
 	// documents holds the JSON files by name. They are written only after all secrets have been learned.
 	documents map[string][]byte
 
-	// mu guards archive and summary, because logs are collected in parallel.
+	// mu guards archive, written and missing, because logs are collected in parallel.
 	mu sync.Mutex
 	// replacer removes the learned secrets. It is set before the first file is written.
 	replacer *strings.Replacer
 	archive  *tar.Writer
-	summary  Summary
+	// written counts the files in archive, and missing becomes Summary.Missing.
+	written int
+	missing []string
 }
 
 // Write writes the bundle as a gzipped tar. It goes on after failed reads, except those of the Secrets,
@@ -92,7 +94,7 @@ func Write(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster, out io
 	namespaces := slices.Compact([]string{cl.Namespace, operatorNamespace})
 	c := &collector{
 		Plugin: p, redactor: redactor{sets.New[string]()}, documents: map[string][]byte{},
-		archive: tar.NewWriter(compressed), summary: Summary{Missing: []string{}},
+		archive: tar.NewWriter(compressed), missing: []string{},
 	}
 
 	// The Secrets come first, because the bundle must not be written without knowing their values.
@@ -117,9 +119,8 @@ func Write(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster, out io
 		}
 	}
 
-	// summary.json is among the documents, so they are counted before they are written.
-	c.summary.Files += len(c.documents) + 1
-	summary := c.summary
+	// summary.json must have the final number of files: the logs, which are written, the documents, and summary.json itself.
+	summary := Summary{Files: c.written + len(c.documents) + 1, Missing: c.missing}
 	c.addDocument("summary.json", summary, nil)
 
 	for _, name := range slices.Sorted(maps.Keys(c.documents)) {
@@ -136,7 +137,7 @@ func (c *collector) write(name, content string) error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.summary.Files++
+	c.written++
 	header := &tar.Header{Name: "support-bundle/" + name, Mode: 0o600, Size: int64(len(content)), ModTime: c.Now().Truncate(time.Second)}
 	if err := c.archive.WriteHeader(header); err != nil {
 		return err
@@ -149,7 +150,7 @@ func (c *collector) write(name, content string) error {
 func (c *collector) recordMissing(name string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.summary.Missing = append(c.summary.Missing, name+": "+err.Error())
+	c.missing = append(c.missing, name+": "+err.Error())
 }
 
 // addDocument adds v as redacted JSON, or records err.
@@ -238,16 +239,25 @@ func (c *collector) collectKind(ctx context.Context, gvk schema.GroupVersionKind
 	}
 }
 
+// ownerFields has the kinds that other software uses too. For each, it names the field that shows whose object it is.
+var ownerFields = map[string][]string{
+	"PersistentVolume": {"spec", "csi", "driver"},
+	"VolumeAttachment": {"spec", "attacher"},
+	"StorageClass":     {"provisioner"},
+	"ConfigMap":        {"metadata", "name"},
+}
+
 // relevant reports whether an object belongs in the bundle. It leaves out other software's volumes and configuration, whose
 // secrets may have any form.
 func relevant(kind string, obj unstructured.Unstructured) bool {
-	// For these kinds, one field shows whose object it is.
-	field, filtered := map[string]string{
-		"PersistentVolume": "spec.csi.driver", "VolumeAttachment": "spec.attacher", "StorageClass": "provisioner", "ConfigMap": "metadata.name",
-	}[kind]
-	value := fieldpath.String(&obj, strings.Split(field, ".")...)
+	field, shared := ownerFields[kind]
+	if !shared {
+		return true
+	}
+
+	owner := fieldpath.String(&obj, field...)
 	ourWords := []string{"ceph", "rook", "castellan", "local-device-"}
-	return !filtered || slices.ContainsFunc(ourWords, func(word string) bool { return strings.Contains(value, word) })
+	return slices.ContainsFunc(ourWords, func(word string) bool { return strings.Contains(owner, word) })
 }
 
 // collectCeph adds the output of Ceph's diagnostic commands. It stops when a daemon does not answer.
@@ -349,5 +359,9 @@ func (c *collector) collectLog(ctx context.Context, pod *corev1.Pod, container s
 		c.recordMissing(name, err) // a partial log could end within a secret
 		return nil
 	}
-	return c.write(name, redactText(c.replacer.Replace(string(text))))
+
+	// write removes the known secrets too, but that alone would be too late: redactText may cut out a part of one, and the
+	// rest would no longer be recognized.
+	withoutKnownSecrets := c.replacer.Replace(string(text))
+	return c.write(name, redactText(withoutKnownSecrets))
 }
