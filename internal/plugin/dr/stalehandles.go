@@ -55,8 +55,8 @@ func StaleHandles(ctx context.Context, p *plugin.Plugin) (Handles, error) {
 	}
 
 	result := Handles{Volumes: []staleVolume{}, Mappings: []mappingUse{}}
-	needed := map[string]int{}
-	_, err = volumes.Find(ctx, p.Client, func(pv *corev1.PersistentVolume) bool {
+	needed := map[string]int{} // the number of volumes that need each mapping
+	addIfStale := func(pv *corev1.PersistentVolume) (stale bool) {
 		mappings, local := s.staleHandle(pv)
 		if len(mappings) == 0 && local == "" {
 			return false
@@ -68,7 +68,10 @@ func StaleHandles(ctx context.Context, p *plugin.Plugin) (Handles, error) {
 		claim := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
 		result.Volumes = append(result.Volumes, staleVolume{Name: pv.Name, PVC: path.Join(claim.Namespace, claim.Name), Mappings: mappings, LocalHandle: local})
 		return true
-	})
+	}
+
+	// Find serves only to visit each volume, so its own list of the matches is not used.
+	_, err = volumes.Find(ctx, p.Client, addIfStale)
 	if err != nil {
 		return Handles{}, err
 	}
@@ -135,31 +138,40 @@ func (s Storage) staleHandle(pv *corev1.PersistentVolume) (mappings []string, lo
 		return mappings, ""
 	}
 
-	// Find the first of the profiles whose cluster has the volume's pool, and compute the handle there. If the volume's
-	// node Secret is in the namespace of a cluster, the volume is attached from that cluster, and no other counts.
+	clusterID, poolID, found := s.findPool(pv, volume.Attributes["pool"], profiles)
+	if !found {
+		return mappings, ""
+	}
+	expected := handle.Handle{Version: current.Version, ClusterID: clusterID, Pool: poolID, UUID: current.UUID}
+	if expected == current {
+		return nil, ""
+	}
+
+	// Compose fails only if the profile's name is too long for any handle, so that the driver cannot create volumes with it.
+	local, _ = expected.Compose()
+	return mappings, local
+}
+
+// findPool returns the first of the ClientProfiles whose cluster has a volume's pool, and the pool's ID in that cluster.
+func (s Storage) findPool(pv *corev1.PersistentVolume, pool string, profiles []string) (profile string, poolID int64, found bool) {
+	// If the volume's node Secret is in the namespace of a cluster, the volume is attached from that cluster, and no other counts.
 	secretNamespace := ptr.Deref(pv.Spec.CSI.NodeStageSecretRef, corev1.SecretReference{}).Namespace
 	secretNamesCluster := secretNamespace != "" && s.ClusterOf(secretNamespace) == secretNamespace
-	for _, profile := range profiles {
-		cluster := s.ClusterOf(profile)
+
+	for _, candidate := range profiles {
+		cluster := s.ClusterOf(candidate)
 		if secretNamesCluster && cluster != secretNamespace {
 			continue
 		}
 
 		i := slices.IndexFunc(s.Pools.Items, func(p cephv1.CephBlockPool) bool {
-			return p.Namespace == cluster && blocknames.Pool(&p) == volume.Attributes["pool"] && p.Status.PoolID != 0
+			return p.Namespace == cluster && blocknames.Pool(&p) == pool && p.Status.PoolID != 0
 		})
-		if i < 0 {
-			continue
+		if i >= 0 {
+			return candidate, int64(s.Pools.Items[i].Status.PoolID), true
 		}
-
-		expected := handle.Handle{Version: current.Version, ClusterID: profile, Pool: int64(s.Pools.Items[i].Status.PoolID), UUID: current.UUID}
-		if expected == current {
-			return nil, ""
-		}
-		local, _ = expected.Compose() // unknown if it is too long
-		break
 	}
-	return mappings, local
+	return "", 0, false
 }
 
 // mappingApplies reports whether a mapping covers a handle. It must name the handle's clusterID and, for a block
