@@ -15,12 +15,19 @@ import (
 // A live PVC without a volume is no conflict: the caller binds it to the old volume.
 func Conflict(want, live *unstructured.Unstructured) error {
 	differs := func(path ...string) bool { return fieldpath.String(want, path...) != fieldpath.String(live, path...) }
+
+	// For a PersistentVolume: whether it names a PVC, whether that is another than in the backup, and whether that PVC is gone.
+	reserved := fieldpath.String(live, "spec", "claimRef", "name") != ""
 	otherClaim := differs("spec", "claimRef", "name") || differs("spec", "claimRef", "namespace")
+	released := fieldpath.String(live, "status", "phase") == string(corev1.VolumeReleased)
+	// A released volume still has the UID of the deleted PVC, and no new PVC binds to it. That is a conflict only if the backup's
+	// volume names no PVC by its UID.
+	wantUnbound := fieldpath.String(want, "spec", "claimRef", "uid") == ""
 
 	why := ""
 	kind := want.GetKind()
 
-	// The restore never overwrites a live object. It accepts one only if that leads to the same cluster, volume or bucket as the backup's.
+	// The restore never overwrites a live object. It accepts one only if that leads to the same cluster, volume or S3 bucket as the backup's.
 	switch {
 	case live.GetDeletionTimestamp() != nil:
 		why = "is being deleted"
@@ -30,9 +37,9 @@ func Conflict(want, live *unstructured.Unstructured) error {
 		why = "exists with another volume, " + fieldpath.String(live, "spec", "volumeName")
 	case kind == pvKind && differs("spec", "csi", "volumeHandle"):
 		why = "exists for another volume"
-	case kind == pvKind && fieldpath.String(live, "spec", "claimRef", "name") != "" && otherClaim:
+	case kind == pvKind && reserved && otherClaim:
 		why = "is reserved for another PVC"
-	case kind == pvKind && fieldpath.String(live, "status", "phase") == string(corev1.VolumeReleased) && fieldpath.String(want, "spec", "claimRef", "uid") == "":
+	case kind == pvKind && released && wantUnbound:
 		why = "was released by a PVC that has been deleted"
 	case kind == bucketKind && differs("spec", "endpoint", "bucketName"):
 		why = "exists for another bucket"
@@ -47,7 +54,8 @@ func Conflict(want, live *unstructured.Unstructured) error {
 	return fmt.Errorf("%s %s: the restore needs its name, so %s", Describe(live), why, remedy)
 }
 
-// Conflicts returns why live objects keep some of the backup's objects in want from being created. Its keys are from Describe.
+// Conflicts compares want, the backup's objects, with the live ones. It returns an error for each object in want that cannot be
+// restored, under a key from Describe such as "PersistentVolumeClaim app/data".
 func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 	inBackup := sets.New[string]()
 	for _, obj := range want {
@@ -71,7 +79,9 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 	for _, obj := range want {
 		var err error
 		existing := byName[Describe(obj)]
+		// sameVolume is a live PersistentVolume with another name that refers to the same data in Ceph.
 		sameVolume := byHandle[handle(obj)]
+		// claim is the live PVC, bucket claim or VolumeSnapshot that obj is to be bound to.
 		claim := byName[ClaimOf(obj)]
 
 		switch {
@@ -87,7 +97,9 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 			continue
 		}
 		conflicts[Describe(obj)] = err
-		if inBackup.Has(ClaimOf(obj)) { // without obj, its claim would be bound to other data
+
+		// The claim is held back for the same reason. A PVC that is restored without its volume could be bound to other data.
+		if inBackup.Has(ClaimOf(obj)) {
 			conflicts[ClaimOf(obj)] = err
 		}
 	}

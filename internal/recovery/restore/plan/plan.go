@@ -34,7 +34,7 @@ type Options struct {
 	// Nodes maps old hostname labels to new ones, where the disks do not show that.
 	Nodes map[string]string
 	// Skip lists what is lost for good: nodes by name, daemons as mon.a or osd.3, and objects by SkipName. It also
-	// lists the pools, filesystems, object stores, volumes and buckets that are to get no claim.
+	// lists the pools, filesystems, object stores, volumes and S3 buckets that are to get no claim.
 	Skip []string
 	// Rebuild builds a mon's store from the OSDs.
 	Rebuild bool
@@ -100,8 +100,17 @@ func (p *Plan) CheckStopped() error {
 // ChooseStore returns the mon store to start from, or nil for a rebuild.
 func (p *Plan) ChooseStore() (*Store, error) {
 	// A store that is outdated cannot be chosen, but it still counts towards the majority below.
-	ofCluster := slices.DeleteFunc(slices.Clone(p.Stores), func(s Store) bool { return s.FSID != p.Archive.FSID || p.Skipped("mon."+s.ID) })
-	usable := slices.DeleteFunc(slices.Clone(ofCluster), p.isOutdated)
+	var usable []Store
+	monsWithStore := sets.New[string]()
+	for _, s := range p.Stores {
+		if s.FSID != p.Archive.FSID || p.Skipped("mon."+s.ID) {
+			continue
+		}
+		monsWithStore.Insert(s.ID)
+		if !p.isOutdated(s) {
+			usable = append(usable, s)
+		}
+	}
 
 	// A rebuild is never chosen without the user, because the node with a store may only be late.
 	if len(usable) == 0 {
@@ -121,16 +130,20 @@ func (p *Plan) ChooseStore() (*Store, error) {
 	}
 
 	// Only a majority of the mons is sure to include one that has the last commit.
-	missing := slices.DeleteFunc(slices.Clone(newest.Members), func(id string) bool {
-		return slices.ContainsFunc(ofCluster, func(s Store) bool { return s.ID == id })
-	})
+	var missing []string
+	for _, id := range newest.Members {
+		if !monsWithStore.Has(id) {
+			missing = append(missing, id)
+		}
+	}
 	majorityFound := 2*len(missing) < len(newest.Members)
 	if !majorityFound && !p.Minority {
 		return nil, fmt.Errorf("the stores of the mons %s were not found, and may be newer than that of %s: add their nodes, "+
 			"or, if they are lost for good, add --accept-minority", strings.Join(missing, ","), newest)
 	}
 
-	// Ceph cannot be downgraded, so the backup's image must not open the store of a later release.
+	// Ceph cannot be downgraded, so the backup's image must not open the store of a later release. The operator always writes a
+	// version that parses. There is none without a backup, or if the CephCluster's status had none, and then nothing can be compared.
 	version, _ := release.ParseLabel(p.Archive.CephVersion)
 	upgradedSinceBackup := !version.IsZero() && newest.Release > version.Major
 	if upgradedSinceBackup && p.Image == "" {
@@ -208,25 +221,39 @@ func (p *Plan) OSDs() ([]reports.Record, error) {
 			continue
 		}
 
-		record := found[0]
-		// The dm-crypt key of an OSD on a node's disk is in the mons' config-key store. An OSD on PVCs has its key elsewhere.
-		keyInMons := record.Encrypted && record.Volumes == nil
-		keyInBackup := p.Archive.ConfigKeys["dm-crypt/osd/"+record.UUID+"/luks"] != nil
-
-		// A rebuild has no mon store that could tell which of two disks is the current one, or that has the dm-crypt keys.
-		switch {
-		case p.Rebuild && len(found) > 1:
-			return nil, fmt.Errorf("%s is both on %s and on %s: detach the disk that was replaced", name, record.Node, found[1].Node)
-		case p.Rebuild && keyInMons && p.FromDisks:
-			return nil, fmt.Errorf("%s is encrypted, and only a mon's store or a backup has its key: bring a store back and omit --rebuild-mons, "+
-				"restore a backup, or give that OSD up with --skip %[1]s", name)
-		case p.Rebuild && keyInMons && !keyInBackup:
-			return nil, fmt.Errorf("the backup is too old: it lacks the dm-crypt key of %s; use a newer one, or give that OSD up with --skip %[1]s", name)
-		case len(found) == 1:
-			osds = append(osds, record)
+		if p.Rebuild {
+			if err := p.checkForRebuild(name, found); err != nil {
+				return nil, err
+			}
+		}
+		if len(found) == 1 {
+			osds = append(osds, found[0])
 		}
 	}
 	return osds, nil
+}
+
+// checkForRebuild fails if an OSD cannot be used without a mon's store. Only a store can tell which of two disks is the current
+// one, and only a store or a backup has the dm-crypt keys. found lists the disks on which the OSD was found.
+func (p *Plan) checkForRebuild(name string, found []reports.Record) error {
+	record := found[0]
+	if len(found) > 1 {
+		return fmt.Errorf("%s is both on %s and on %s: detach the disk that was replaced", name, record.Node, found[1].Node)
+	}
+
+	// The dm-crypt key of an OSD on a node's disk is in the mons' config-key store. An OSD on PVCs has its key elsewhere.
+	keyInMons := record.Encrypted && record.Volumes == nil
+	if !keyInMons {
+		return nil
+	}
+	if p.FromDisks {
+		return fmt.Errorf("%s is encrypted, and only a mon's store or a backup has its key: bring a store back and omit --rebuild-mons, "+
+			"restore a backup, or give that OSD up with --skip %[1]s", name)
+	}
+	if p.Archive.ConfigKeys["dm-crypt/osd/"+record.UUID+"/luks"] == nil {
+		return fmt.Errorf("the backup is too old: it lacks the dm-crypt key of %s; use a newer one, or give that OSD up with --skip %[1]s", name)
+	}
+	return nil
 }
 
 // foundOSDs returns the OSDs on the backup's PVCs and on the nodes' disks, by ID.
@@ -290,63 +317,69 @@ func (p *Plan) RenamedHosts() map[string]string {
 
 // BucketRenames returns the renames, as old and new name and in the order to run them, that give CRUSH host buckets the names of
 // their OSDs' current hosts. hostOf has those hosts by OSD ID. A renamed bucket keeps its ID, so no data moves.
+//
+// Ceph refuses a name that is in use. To swap the hosts a and b, the renames are therefore b to b-old, a to b, and b-old to a.
 func BucketRenames(tree osd.Tree, hostOf map[int]string) (renames [][2]string) {
-	taken := sets.New[string]()
-	for _, bucket := range tree.Nodes {
-		taken.Insert(bucket.Name)
+	// namesInUse follows the CRUSH map as the renames change it.
+	namesInUse := sets.New[string]()
+	for _, node := range tree.Nodes {
+		namesInUse.Insert(node.Name)
+	}
+	rename := func(from, to string) {
+		renames = append(renames, [2]string{from, to})
+		namesInUse.Delete(from).Insert(to)
 	}
 
-	pending := desiredBucketNames(tree, hostOf)
+	// pending maps the current name of each CRUSH host that is still to be renamed to its final name.
+	pending := desiredCRUSHHostNames(tree, hostOf)
 	for len(pending) > 0 {
 		from := slices.Min(slices.Collect(maps.Keys(pending)))
 		to := pending[from]
+		delete(pending, from)
 
-		// The new name may belong to a bucket that is renamed later, or to that of a lost node. That bucket is moved aside first.
-		if taken.Has(to) {
+		// The new name may belong to a CRUSH host that is renamed later, or to that of a lost node. That host is moved aside first.
+		if namesInUse.Has(to) {
 			aside := to + "-old"
-			for taken.Has(aside) {
+			for namesInUse.Has(aside) {
 				aside += "-old"
 			}
-			renames = append(renames, [2]string{to, aside})
-			if pending[to] != "" {
-				pending[aside] = pending[to]
+			rename(to, aside)
+			if final, isPending := pending[to]; isPending {
+				pending[aside] = final
+				delete(pending, to)
 			}
-			taken.Insert(aside)
-			delete(pending, to)
 		}
-
-		renames = append(renames, [2]string{from, to})
-		taken.Delete(from).Insert(to)
-		delete(pending, from)
+		rename(from, to)
 	}
 	return renames
 }
 
-// desiredBucketNames maps the names of host buckets to their new ones. A bucket keeps its name if its OSDs are now on
-// several hosts, or share a host with those of another bucket. Ceph then moves these OSDs, as it must to keep replicas apart.
-func desiredBucketNames(tree osd.Tree, hostOf map[int]string) map[string]string {
+// desiredCRUSHHostNames maps the names of CRUSH hosts to their new ones. A CRUSH host keeps its name if its OSDs are now on
+// several nodes, or share a node with those of another CRUSH host. Ceph then moves these OSDs, as it must to keep replicas apart.
+func desiredCRUSHHostNames(tree osd.Tree, hostOf map[int]string) map[string]string {
 	desired := map[string]string{}
-	contenders := map[string]int{} // how many buckets could have each name
-	for _, bucket := range tree.Nodes {
-		if bucket.Type != "host" {
-			contenders[bucket.Name]++ // a zone or root keeps its name
+	reserved := sets.New[string]()   // the names of what is not a host, such as zones and roots, which are never renamed
+	crushHostsOn := map[string]int{} // how many CRUSH hosts have OSDs on each node
+	for _, entry := range tree.Nodes {
+		if entry.Type != "host" {
+			reserved.Insert(entry.Name)
 			continue
 		}
 
-		hosts := sets.New[string]()
-		for _, id := range bucket.Children {
-			if host := hostOf[id]; host != "" {
-				hosts.Insert(host)
+		nodes := sets.New[string]()
+		for _, id := range entry.Children {
+			if node := hostOf[id]; node != "" {
+				nodes.Insert(node)
 			}
 		}
-		for host := range hosts {
-			contenders[host]++
-			if hosts.Len() == 1 && host != bucket.Name {
-				desired[bucket.Name] = host
+		for node := range nodes {
+			crushHostsOn[node]++
+			if nodes.Len() == 1 && node != entry.Name {
+				desired[entry.Name] = node
 			}
 		}
 	}
 
-	maps.DeleteFunc(desired, func(_, to string) bool { return contenders[to] > 1 })
+	maps.DeleteFunc(desired, func(_, node string) bool { return reserved.Has(node) || crushHostsOn[node] > 1 })
 	return desired
 }
