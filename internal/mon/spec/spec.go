@@ -53,31 +53,44 @@ type Mon struct {
 	Addr netip.AddrPort
 	// KeyVersion restarts the mon after a key rotation. It is empty until the first one.
 	KeyVersion string
+	// HostNetwork mons bind to the node's own address.
+	HostNetwork bool
+	// Claim stores the data on a PVC; nil uses a host path.
+	Claim *cephv1.VolumeClaimTemplate
+
+	// The next fields apply to a pinned mon: one whose host path or host address ties it to a node.
+
 	// Place is the node that the mon is pinned to, or nil.
 	Place *endpoints.Place
 	// NodeSelector selects that node if Place.Hostname is the value of a custom label. Otherwise it is nil.
 	NodeSelector map[string]string
-	// HostNetwork mons bind to the node's own address.
-	HostNetwork bool
-	// Exported makes the canary run, because a Service is exported only once it has a ready pod.
-	Exported bool
-	// ZoneLabel and Zone are set if mons are spread across zones.
-	ZoneLabel, Zone string
-	// Bucket is the zone's name in the mon's CRUSH location; "" means Zone.
-	Bucket string
-	// Claim stores the data on a PVC; nil uses a host path.
-	Claim *cephv1.VolumeClaimTemplate
-	// AllowMultiplePerNode makes anti-affinity between mons preferred instead of required.
-	AllowMultiplePerNode bool
 	// Tolerations are those of the mon's live Deployment. A pinned mon keeps them, because it may need them on its node.
 	Tolerations []corev1.Toleration
 	// AsPlaced gives a pinned mon the spec's full placement, as its canary had it. Without it, a pinned mon gets only the tolerations.
 	AsPlaced bool
-	// PlacedLike, if set, is the pod whose placement a mon that is not pinned keeps instead of the spec's.
+
+	// The next field applies to a mon that is not pinned: one on a PVC and on the pod network.
+
+	// PlacedLike is the mon's live pod template if the spec's placement no longer allows its node. The mon keeps that
+	// template's placement until it is replaced, because its PVC may be usable only there.
 	PlacedLike *corev1.PodSpec
+
+	// The next fields spread the mons over zones and nodes.
+
+	// ZoneLabel and Zone are set if mons are spread across zones.
+	ZoneLabel, Zone string
+	// Bucket is the zone's name in the mon's CRUSH location; "" means Zone.
+	Bucket string
+	// AllowMultiplePerNode makes anti-affinity between mons preferred instead of required.
+	AllowMultiplePerNode bool
 	// NodeName, if set, binds the pod to a node without the scheduler, so that the anti-affinity cannot keep it off a node
 	// with another mon. Such a pod requests no resources.
 	NodeName string
+
+	// The next fields apply to the canary: the pod with which the scheduler chooses a new mon's node.
+
+	// Exported makes the canary run, because a Service is exported only once it has a ready pod.
+	Exported bool
 	// Avoid names the nodes that the canary must leave to other mons.
 	Avoid []string
 }
@@ -99,6 +112,7 @@ func (m *Mon) Preserve(live *appsv1.Deployment) {
 		case volume.HostPath != nil:
 			m.Claim = nil
 		case volume.PersistentVolumeClaim != nil && m.Claim == nil:
+			// The spec no longer has a template, but the mon has its PVC. Any Claim that is not nil keeps the PVC mounted.
 			m.Claim = &cephv1.VolumeClaimTemplate{}
 		}
 	}
@@ -164,7 +178,10 @@ func Deployment(cluster podspec.Cluster, mon Mon, user podspec.User) *appsv1.Dep
 
 	daemon.Labels = map[string]string{"mon_cluster": cluster.Namespace, "mon_daemon": "true"}
 	deployment := podspec.Deployment(cluster, daemon, pod, user)
-	deployment.Spec.Selector.MatchLabels["mon_cluster"] = cluster.Namespace // Rook can update only its own selector
+
+	// A selector is immutable. It must equal Rook's, or Rook could not update the Deployment after a switch back.
+	deployment.Spec.Selector.MatchLabels["mon_cluster"] = cluster.Namespace
+
 	if mon.NodeName != "" {
 		requestNothing(&deployment.Spec.Template.Spec)
 	}
@@ -220,9 +237,8 @@ const (
 
 // container builds the container that runs the mon.
 func container(cluster podspec.Cluster, daemon podspec.Daemon, mon Mon, user podspec.User) corev1.Container {
-	// Keep Ceph's default election timeout. With a shorter one, a new cluster's majority proceeds
-	// without a mon that starts a second late, using a map that lacks its address; mons have
-	// failed an assertion when it then joined.
+	// Do not add a flag that shortens Ceph's election timeout. In a new cluster, two mons would then form a quorum without
+	// a third that starts a second late, and their monmap would lack its address. Mons have crashed when the third then joined.
 	args := append(flags(cluster, daemon, mon), "--foreground", "--setuser-match-path="+daemon.DataDir()+"/store.db")
 
 	v2only := mon.Addr.Port() == endpoints.PortV2
@@ -303,6 +319,7 @@ func place(cluster podspec.Cluster, pod *corev1.PodSpec, mon Mon, user podspec.U
 // its node, the mon is replaced.
 func placePinned(cluster podspec.Cluster, pod *corev1.PodSpec, mon Mon, user podspec.User) {
 	if !mon.AsPlaced {
+		// mon and user are copies. Without a zone and with only tolerations, they make place add no node affinity.
 		mon.Zone = ""
 
 		// The mon keeps its tolerations in addition to the spec's, apart from those with a time limit.
@@ -470,7 +487,7 @@ func Claim(cluster podspec.Cluster, mon Mon) *corev1.PersistentVolumeClaim {
 }
 
 // EndpointObjects builds the mon endpoints ConfigMap and the Secret that provides mon_host to
-// daemons. csi is preserved in the ConfigMap.
+// daemons. csi is the value of the ConfigMap's key csi-cluster-config-json, which is passed through unchanged.
 func EndpointObjects(cluster podspec.Cluster, list endpoints.List, csi string) (*corev1.ConfigMap, *corev1.Secret, error) {
 	data, err := list.Data(csi)
 	if err != nil {
