@@ -25,9 +25,10 @@ type story struct {
 	t *testing.T
 }
 
-// storyOf begins a story with a healthy cluster of a shape, which has data.
-func storyOf(t *testing.T, of shape) story {
-	s, err := history{shape: of}.begin(t)
+// storyOf begins a story with a healthy cluster that has data. cluster gives its nodes, OSDs and pool.
+func storyOf(t *testing.T, cluster shape) story {
+	// A history without events supplies only the cluster. The test causes the events itself.
+	s, err := history{shape: cluster}.begin(t)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,9 +70,11 @@ func (s story) message(condition string) string {
 	return ""
 }
 
-// passMinutes lets n minutes pass with one round in each, which is shorter than any timeout.
+// passMinutes lets n minutes pass, and runs one round of the simulation in each. A minute is shorter than any timeout, so
+// no timeout starts and ends between two rounds.
 func (s story) passMinutes(n int) {
 	for range n {
+		// The operator and Ceph have separate clocks. Both stop one tick short of the minute, because the round adds that tick.
 		s.operator.Advance(time.Minute - cephtest.TickLength)
 		s.ceph.Tick(int(time.Minute/cephtest.TickLength) - 1)
 		_, err := s.step()
@@ -91,10 +94,13 @@ func (s story) runMinutes(n int) {
 // stepUntil runs single rounds until done is true.
 func (s story) stepUntil(what string, done func() bool) {
 	s.t.Helper()
+	const maxRounds = 100
 	for rounds := 0; !done(); rounds++ {
 		_, err := s.step()
 		s.must(err)
-		s.expect("has waited too long until "+what, rounds > 100, false)
+		if rounds > maxRounds {
+			s.must(fmt.Errorf("gave up after %d rounds of waiting until %s", rounds, what))
+		}
 	}
 }
 

@@ -82,6 +82,10 @@ func run(t *testing.T, dir string, args ...string) (string, error) {
 // fiveGiB is a df that reports about 5 GiB of free space.
 const fiveGiB = "echo; echo disk 0 0 5300000"
 
+// devicePerPath is a stat that prints its arguments in place of a device number, so any two directories are on different disks.
+// A case that uses it also creates a file in cache/, so that the cache is a directory of its own.
+const devicePerPath = `echo "$@"`
+
 func TestMakeUpRefusesBeforeItBegins(t *testing.T) {
 	for name, c := range map[string]struct {
 		changes map[string]string
@@ -93,7 +97,7 @@ func TestMakeUpRefusesBeforeItBegins(t *testing.T) {
 		"little memory":    {changes: map[string]string{"proc/meminfo": "MemAvailable: 2097152 kB"}, remedy: "2048 MiB of memory"},
 		"little disk":      {changes: map[string]string{"bin/df": fiveGiB}, remedy: "needs at least 10. Free some space"},
 		"overlay":          {changes: map[string]string{"bin/stat": "echo overlayfs"}, remedy: "on one volume"},
-		"two disks":        {changes: map[string]string{"cache/log": "", "bin/stat": `echo "$@"`}, remedy: "on one disk"},
+		"two disks":        {changes: map[string]string{"cache/log": "", "bin/stat": devicePerPath}, remedy: "on one disk"},
 		"interrupted lab":  {changes: map[string]string{"state/lab/lab.json": ""}, remedy: "make down"},
 		"interrupted dpkg": {changes: map[string]string{"var/lib/dpkg/updates/0001": ""}, remedy: "dpkg --configure -a"},
 	} {
@@ -121,6 +125,7 @@ func TestMakeUpOffersAContainerOnAnUnsuitableMachine(t *testing.T) {
 		"no loop devices":                {changes: map[string]string{"dev/loop-control": absent}, problem: "loop devices"},
 		"read-only cgroups":              {changes: map[string]string{"proc/self/mountinfo": strings.Replace(cgroupV2, "rw,", "ro,", 1)}, problem: "no hierarchy"},
 		"no memory controller":           {changes: map[string]string{"proc/self/mountinfo": cgroupV2 + "\n" + cgroupV1}, problem: "controller memory"},
+		// Only a cgroup below the host's root has the file cgroup.type. This one also has a process, so it can give children no controllers.
 		"a container's own cgroups": {
 			changes: map[string]string{"sys/fs/cgroup/cgroup.type": "domain", "sys/fs/cgroup/cgroup.procs": "1"},
 			problem: "cgroup namespace",
@@ -142,9 +147,10 @@ func TestPreflightAccepts(t *testing.T) {
 		changes map[string]string
 		warns   bool
 	}{
-		"Debian 12":              {},
-		"Debian testing":         {changes: map[string]string{"etc/os-release": "ID=debian"}, warns: true},
-		"Ubuntu":                 {changes: map[string]string{"etc/os-release": "ID=ubuntu\nID_LIKE=debian\nVERSION_ID=24.04"}, warns: true},
+		"Debian 12":      {},
+		"Debian testing": {changes: map[string]string{"etc/os-release": "ID=debian"}, warns: true},
+		"Ubuntu":         {changes: map[string]string{"etc/os-release": "ID=ubuntu\nID_LIKE=debian\nVERSION_ID=24.04"}, warns: true},
+		// The cache shows that a lab has been built before, so 4 GiB are enough instead of 10.
 		"less disk, but built":   {changes: map[string]string{"bin/df": fiveGiB, "cache/parts/golden/a": ""}},
 		"cgroup v1":              {changes: map[string]string{"proc/self/mountinfo": cgroupV1 + cgroupV1Memory}},
 		"the host's root cgroup": {changes: map[string]string{"sys/fs/cgroup/cgroup.procs": "2"}},
@@ -157,15 +163,18 @@ func TestPreflightAccepts(t *testing.T) {
 	}
 }
 
+// hack/progress prints a text, runs a command, and repeats the text every 15 seconds until the command ends.
 func TestProgressReportsAndKeepsTheExitCode(t *testing.T) {
-	// The fake sleep shortens the wait between reports. The command waits until it has seen a report, and then exits with 3.
-	// The last sleep outlives the script, so it must not write to the directory that the test removes.
 	dir := machine(t, map[string]string{
+		// This shortens the 15 seconds. The last sleep outlives the script, so it must not write to the directory that the test removes.
 		"bin/sleep": "exec /bin/sleep 0.01",
-		"bin/work":  `until grep -qs '^working: ' "$HOME/output"; do sleep 1; done; exit 3`,
+		// The command runs until the first report is in the file "output", and then exits with 3.
+		"bin/work": `until grep -qs '^working: ' "$HOME/output"; do sleep 1; done; exit 3`,
 	})
 
-	out, err := run(t, dir, "bash", "-o", "pipefail", "-c", `hack/progress working timeout 60 work | tee "$HOME/output"`)
+	// tee copies the reports to that file, and pipefail keeps the exit code. timeout ends the command if no report comes.
+	const script = `hack/progress working timeout 60 work | tee "$HOME/output"`
+	out, err := run(t, dir, "bash", "-o", "pipefail", "-c", script)
 	if err == nil || err.Error() != "exit status 3" || !strings.HasPrefix(out, "working\nworking: ") {
 		t.Errorf("got the error %v and the output %q, want exit status 3, the text and then a report", err, out)
 	}
