@@ -108,13 +108,13 @@ func TestConsumersAreConfirmedLive(t *testing.T) {
 		}
 	})
 
-	reconcilePool(t, f,
-		acts{childtest.Delete(p)},
-		acts{
+	reconcilePool(t, f, scenario{
+		before: acts{childtest.Delete(p)},
+		after: acts{
 			blocked(p, kit.ReasonHasDependents, "late"),
 			poolHas("p", "size=3"),
 		},
-	)
+	})
 }
 
 func TestForcedDeletionSparesOnlyOpenImages(t *testing.T) {
@@ -128,14 +128,14 @@ func TestForcedDeletionSparesOnlyOpenImages(t *testing.T) {
 	f.Ceph.Watch(cephtest.Image{Pool: "p", Name: "a"}, "client-1")
 	f.Ceph.Watch(cephtest.Image{Pool: "p", Name: "c"}, "client-2")
 
-	reconcilePool(t, f,
-		acts{
+	reconcilePool(t, f, scenario{
+		before: acts{
 			force(p),
 			childtest.Delete(p),
 		},
-		acts{
+		after: acts{
 			blocked(p, ReasonInUse, "p/a is open on client-1", "p/c is open on client-2"),
 			imagesIn("p", "", 2),
 		},
-	)
+	})
 }

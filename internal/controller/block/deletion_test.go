@@ -113,17 +113,17 @@ func TestForceDoesNotOverride(t *testing.T) {
 				c.setup,
 			)
 
-			reconcilePool(t, f,
-				acts{
+			reconcilePool(t, f, scenario{
+				before: acts{
 					force(p),
 					childtest.Delete(p),
 				},
-				acts{
+				after: acts{
 					blocked(p, c.wantReason, c.wantText),
 					poolHas("p", "size=3"),
 					imagesIn("p", "", c.wantImages),
 				},
-			)
+			})
 		})
 	}
 }
@@ -138,7 +138,8 @@ func TestMirroredImageIsKeptByFailingOver(t *testing.T) {
 		"primary at the peer": {usage: usage{Copies: []string{"p/a"}}, hint: "if the peer is lost, keep the data"},
 	} {
 		c.usage.Consumers = consumers.List{{Kind: "PersistentVolume", Name: "pv"}}
-		wait := c.usage.teardownBlocker("pool p", "1 image", false, "PoolNotEmpty")
+		const forced = false
+		wait := c.usage.teardownBlocker("pool p", "1 image", forced, "PoolNotEmpty")
 		if !strings.HasPrefix(wait.Hint, c.hint) || wait.Also != "" {
 			t.Errorf("%s: the remedy is %q and also %q, want only one that begins with %q", name, wait.Hint, wait.Also, c.hint)
 		}
@@ -182,13 +183,13 @@ func TestFailedQueryIsNotEmpty(t *testing.T) {
 				return nil
 			})
 
-			reconcilePool(t, f,
-				acts{
+			reconcilePool(t, f, scenario{
+				before: acts{
 					force(p),
 					childtest.Delete(p),
 				},
-				acts{blocked(p, kit.ReasonFailed)},
-			)
+				after: acts{blocked(p, kit.ReasonFailed)},
+			})
 			if !slices.Contains(f.Ceph.Pools(), "p") {
 				t.Error("the pool was deleted, want it kept while a query fails")
 			}
@@ -215,13 +216,13 @@ func TestDeletionIsConfirmedLive(t *testing.T) {
 		return nil
 	})
 
-	reconcilePool(t, f,
-		acts{childtest.Delete(p)},
-		acts{
+	reconcilePool(t, f, scenario{
+		before: acts{childtest.Delete(p)},
+		after: acts{
 			blocked(p, "PoolNotEmpty", "p/late"),
 			imagesIn("p", "", 1),
 		},
-	)
+	})
 }
 
 func TestPoolOfAnotherApplicationIsLeftAlone(t *testing.T) {
@@ -235,7 +236,7 @@ func TestPoolOfAnotherApplicationIsLeftAlone(t *testing.T) {
 		force(p),
 		childtest.Delete(p),
 		childtest.Gone(p),
-		poolHas("p", "size=3"),
+		poolHas("p", "size=3"), // Ceph's default: the pool still exists, and never got the spec's size of 2
 	)
 }
 
@@ -252,7 +253,7 @@ func TestForcedDeletion(t *testing.T) {
 		"trash move --pool=p --image=b",
 		"group create --pool=p --group=g",
 	)
-	fill.Setup = true
+	fill.Setup = true // filling the pool only prepares the test, so no crashes are injected into it
 
 	withCrashes(t,
 		childtest.Create(p),

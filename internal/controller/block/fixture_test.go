@@ -64,9 +64,12 @@ func playFor(t *testing.T, f *childtest.Fixture, settle time.Duration, all ...ki
 	}
 }
 
-// reconcilePool runs the acts before, reconciles the pool p four times, and then runs the acts after. It is for cases
+// scenario has the changes to make before the pool is reconciled, and the checks to run after that.
+type scenario struct{ before, after acts }
+
+// reconcilePool runs s.before, reconciles the pool p four times, and then runs s.after. It is for cases
 // in which the reconcile keeps failing, which play would report as an error.
-func reconcilePool(t *testing.T, f *childtest.Fixture, before, after acts) {
+func reconcilePool(t *testing.T, f *childtest.Fixture, s scenario) {
 	t.Helper()
 	do := func(all acts) {
 		for _, a := range all {
@@ -76,12 +79,12 @@ func reconcilePool(t *testing.T, f *childtest.Fixture, before, after acts) {
 		}
 	}
 
-	do(before)
+	do(s.before)
 	r := DefinePool(f.Reader()).Reconciler(kit.Env{Client: f.Client})
 	for range 4 {
 		_, _ = r.Reconcile(logr.NewContext(t.Context(), logr.Discard()), reconcile.Request{NamespacedName: kit.Key{Namespace: childtest.Namespace, Name: "p"}})
 	}
-	do(after)
+	do(s.after)
 }
 
 const (

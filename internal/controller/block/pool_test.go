@@ -167,24 +167,24 @@ func TestRejectedParameterIsNamedAndOthersApply(t *testing.T) {
 	p := blockPool("p", size3)
 	f.Play(t, childtest.Create(p))
 
-	reconcilePool(t, f,
-		acts{setSpec(p, size3+", parameters: {pg_num_min: '64', target_size_ratio: '1'}")},
-		acts{
+	reconcilePool(t, f, scenario{
+		before: acts{setSpec(p, size3+", parameters: {pg_num_min: '64', target_size_ratio: '1'}")},
+		after: acts{
 			childtest.Expect(p, "Ready", kit.ReasonFailed, "spec.parameters.pg_num_min", "specified pg_num_min 64 > pg_num 4"),
 			poolHas("p", "target_size_ratio=1"),
 		},
-	)
+	})
 }
 
 func TestTooManyPGsNamesARemedyThatWorks(t *testing.T) {
 	f := newFixture(t)
 	p := blockPool("p", size3+", parameters: {pg_num: '1024'}")
-	reconcilePool(t, f,
-		acts{childtest.Create(p)},
-		acts{
+	reconcilePool(t, f, scenario{
+		before: acts{childtest.Create(p)},
+		after: acts{
 			childtest.Expect(p, "Ready", "TooManyPGs", "PGs per OSD", "ceph config set global mon_max_pg_per_osd"),
 		},
-	)
+	})
 
 	f.Ceph.SetOption("global", "mon_max_pg_per_osd", "1100")
 	playFor(t, f, time.Minute,
