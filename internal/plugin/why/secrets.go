@@ -32,9 +32,9 @@ type login struct {
 	required bool
 	// forExpansion means that only the expansion of a volume needs the step, so a problem with it is only a warning.
 	forExpansion bool
-	// renameRemedy says how to make the object name another Secret, and may have the placeholders of volume.expandRemedy. It
+	// renameAdvice says how to make the object name another Secret, and may have the placeholders of volume.expandRemedy. It
 	// is "" if the object cannot be edited, and must be replaced.
-	renameRemedy advice.Text
+	renameAdvice advice.Text
 }
 
 // classLogin returns the Secret that the parameters of a class name for a step.
@@ -68,7 +68,7 @@ func volumeLogins(v volume, pv *corev1.PersistentVolume) []login {
 		// The annotation for the namespace has the same name with "space" appended.
 		const annotation = "volume.kubernetes.io/provisioner-deletion-secret-name"
 		l := of("provisioner", &corev1.SecretReference{Name: pv.Annotations[annotation], Namespace: pv.Annotations[annotation+"space"]})
-		l.renameRemedy = keepData + v.annotateWithSecret("pv {pv}", annotation)
+		l.renameAdvice = keepData + v.annotateWithSecret("pv {pv}", annotation)
 		return []login{l}
 	}
 
@@ -84,7 +84,7 @@ func volumeLogins(v volume, pv *corev1.PersistentVolume) []login {
 	expand.required = true
 	if csi.ControllerExpandSecretRef == nil {
 		own := v.ownSecret(expand.step)
-		expand.renameRemedy = "name the Secret in the StorageClass for future volumes, and in this volume, which then grows within five minutes: " +
+		expand.renameAdvice = "name the Secret in the StorageClass for future volumes, and in this volume, which then grows within five minutes: " +
 			advice.Format(`kubectl patch pv {pv} -p '{"spec":{"csi":{"controllerExpandSecretRef":{"namespace":"%s","name":"%s"}}}}'`, own.Namespace, own.Name)
 	}
 	return append(logins, expand, of("node-expand", csi.NodeExpandSecretRef))
@@ -132,7 +132,7 @@ func (q *inquiry) logins(v volume, logins []login) (findings []*Finding) {
 // login explains a Secret. It returns nil if there is none to check.
 func (q *inquiry) login(v volume, l login) *Finding {
 	own := v.ownSecret(l.step)
-	rename := v.expandRemedy(cmp.Or(l.renameRemedy, advice.Format("name the Secret %s of namespace %s for %s {where}", own.Name, own.Namespace, l.step)))
+	rename := v.expandRemedy(cmp.Or(l.renameAdvice, advice.Format("name the Secret %s of namespace %s for %s {where}", own.Name, own.Namespace, l.step)))
 	switch {
 	case l.ref == corev1.SecretReference{} && !l.required:
 		return nil
@@ -166,7 +166,7 @@ func (q *inquiry) login(v volume, l login) *Finding {
 	case l.ref == own:
 		f.replaceRemedy("the operator keeps this Secret; for an external cluster, import it as in " + names.DocsURL + "guides/external-cluster.md")
 		f.needs(q.setupOfCSI(v.cluster))
-	case v.PV != "" && l.renameRemedy == "" && v.cluster != "":
+	case v.PV != "" && l.renameAdvice == "" && v.cluster != "":
 		f.replaceRemedy(copySecret(own, l.ref))
 	}
 	return f

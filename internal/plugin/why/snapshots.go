@@ -176,6 +176,6 @@ func (q *inquiry) snapshotContent(f *Finding, content *unstructured.Unstructured
 
 	rename := advice.Format("correct VolumeSnapshotClass %s for future snapshots, and %s",
 		className, v.annotateWithSecret("volumesnapshotcontent "+advice.Name(content.GetName()), annotation))
-	f.needs(q.driver(v)).needs(q.logins(v, []login{{step: "snapshotter", ref: ref, required: true, renameRemedy: rename}})...)
+	f.needs(q.driver(v)).needs(q.logins(v, []login{{step: "snapshotter", ref: ref, required: true, renameAdvice: rename}})...)
 	return v
 }
