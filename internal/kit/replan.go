@@ -34,7 +34,8 @@ func (p *run) checkOf(c Confirmed) func(context.Context) (*Wait, error) {
 		return func(ctx context.Context) (*Wait, error) { return p.askController(ctx, c.Check) }
 	}
 
-	// Plan again only once for all actions of an Each, because the first one's effect changes what is planned.
+	// If c guards an Each, the returned function is called for each of its actions, and all get the first answer. A later
+	// plan would lack the actions that have run by then, so it would no longer equal c and would stop the rest.
 	var (
 		once sync.Once
 		wait *Wait
@@ -63,6 +64,7 @@ func (p *run) replan(ctx context.Context, action Confirmed) (*Wait, error) {
 		return stateChanged, nil
 	}
 
+	// observe returns a function that calls a planner, Plan or Teardown, with the state that was just observed.
 	planWith, err := fresh.observe(ctx)
 	if err != nil {
 		return nil, err
@@ -114,16 +116,19 @@ func comparableForm(action Action) any {
 		inside = append(inside, comparableForm(part))
 	}
 
+	// Each []any below is only a tuple of the values that must be equal.
 	switch a := action.(type) {
 	case Confirmed:
 		return []any{a.Check, inside}
 	case WithEvent, Each, Sequence:
 		return []any{reflect.TypeOf(a), inside}
 	case Delete:
+		// The object's name, UID and version stand in for its content. a is a copy, which keeps the deletion's options.
 		obj := a.Object
 		a.Object = nil
 		return []any{a, Name(obj), obj.GetUID(), obj.GetResourceVersion()}
 	case Patch:
+		// The body of the request stands in for From and To. Without From, or if there is no body, the whole action is compared.
 		if a.From == nil {
 			return a
 		}
