@@ -54,7 +54,7 @@ func (s *rookSwitch) processes(t *testing.T, programs []operatorProgram) (all []
 
 const (
 	// measuredAge is how old the pods are when a measurement begins. It leaves either operator time to finish its work.
-	measuredAge = 3 * time.Minute
+	measuredAge = 4 * time.Minute
 	// idleTime is how long an idle cluster is measured.
 	idleTime = 5 * time.Minute
 	// measuredPool is the pool that each operator creates before it is measured.
