@@ -54,7 +54,6 @@ func Follows(pvc, template *corev1.PersistentVolumeClaim) bool {
 
 // Lacking lists the settings of a template that its PVC lacks and that the user can change in place: labels, annotations
 // and volumeAttributesClassName. It skips the labels and annotations for whose key ignored returns true.
-
 func Lacking(pvc, template *corev1.PersistentVolumeClaim, ignored func(key string) bool) (found []string) {
 	for key, value := range template.Labels {
 		if !ignored(key) && pvc.Labels[key] != value {
