@@ -9,8 +9,8 @@
 #   readme    "NAME" or "NAME; CAVEAT" also puts the row into the README: a NAME that simply works into a sentence, others into a table.
 #             Write NAME as it would appear in the middle of that sentence.
 
-# When the release candidate, 8651aeed, was committed. The README names only the features that have passed since then.
-candidate: 2027-01-02T14:06:44Z
+# When the release candidate, 206d06e1, was committed. The README names only the features that have passed since then.
+candidate: 2027-01-04T16:49:13Z
 
 sections:
 - title: Cluster
