@@ -25,7 +25,7 @@ const (
 )
 
 // kindsWithData are the kinds of blockers whose deletion destroys data.
-var kindsWithData = []string{"PVC", "deleted PVC", "ObjectBucketClaim", "bucket"}
+var kindsWithData = []string{"PVC", "deleted PVC", "subvolume", "ObjectBucketClaim", "bucket"}
 
 // Blockers collects what prevents a deletion. It has one entry per kind, such as "PVC shop/a, PVC shop/b". An entry must
 // begin with its kind, as those from Add do, to be recognized as one of kindsWithData.

@@ -51,6 +51,7 @@ func TestBlockersAdviseToKeepDataFirst(t *testing.T) {
 	}{
 		"no data":           {waits: []*kit.Wait{pool}, want: "delete them"},
 		"data":              {waits: []*kit.Wait{pvc}, want: copyOut + "delete them"},
+		"a subvolume":       {waits: []*kit.Wait{wait("subvolume", "delete them")}, want: copyOut + "delete them"},
 		"a longer hint":     {waits: []*kit.Wait{wait("bucket", "delete them, or force it")}, want: copyOut + "delete them, or force it"},
 		"another hint":      {waits: []*kit.Wait{wait("bucket", "link them")}, want: "link them"},
 		"data comes first":  {waits: []*kit.Wait{pvc, pool}, want: copyOut + "delete them"},

@@ -136,7 +136,7 @@ func deletionHint(f *cephv1.CephFilesystem, users consumers.List) string {
 	case hasPVCs:
 		return "to keep the files of the PVCs, first " + retain + " and set spec.preserveFilesystemOnDelete; then delete what is listed"
 	case f.PreservedOnDelete():
-		return "delete them; the data is preserved"
+		return "delete them; the filesystem itself is preserved"
 	}
 	return hintPreserve + ", or delete them"
 }
