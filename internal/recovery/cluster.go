@@ -114,9 +114,12 @@ func NoRepair(c *cephv1.CephCluster) error {
 		return nil
 	}
 
-	// Both "mons" and "restore" have a subcommand "cancel".
-	group, _, _ := strings.Cut(command, " ")
-	return fmt.Errorf("the repair `%s` is unfinished: run it again, or run `%s cancel`", command, group)
+	// A restore is canceled with the arguments that it was given.
+	cancel := "mons cancel"
+	if arguments, isRestore := strings.CutPrefix(command, "restore"); isRestore {
+		cancel = "restore cancel" + arguments
+	}
+	return fmt.Errorf("the repair `%s` is unfinished: run it again, or run `%s`", command, cancel)
 }
 
 // ReadEndpoints reads the list of mons, also that of an external cluster.

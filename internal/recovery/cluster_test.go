@@ -15,7 +15,7 @@ import (
 func TestNoRepairNamesCommandsThatExist(t *testing.T) {
 	for annotation, want := range map[string]string{
 		"rebuild":                        "`mons rebuild` is unfinished: run it again, or run `mons cancel`",
-		downtime.RestoreCommand:          "`restore FILE` is unfinished: run it again, or run `restore cancel`",
+		downtime.RestoreCommand:          "`restore FILE` is unfinished: run it again, or run `restore cancel FILE`",
 		downtime.RestoreFromDisksCommand: "`restore` is unfinished: run it again, or run `restore cancel`",
 	} {
 		cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{names.MonRepairAnnotation: annotation}}}
