@@ -327,8 +327,14 @@ func (k *kernelCluster) replaceFailed(t *testing.T) {
 	where := fmt.Sprintf("node %s, serial %s, slot %s", kernelnode.Name, disk.Serial, path.Base(disk.ByPath()))
 	k.untilNamed(t, id, `\d+ crash(es)? from (an )?I/O errors?; `+regexp.QuoteMeta(where))
 
+	// The crashing pod refreshes its LVs at each start. If it is stopped just then, the DB volume is left without its link.
+	unlinkDB := func(old map[int]osdRecord) {
+		db := old[plainA].DB
+		k.onNode(t, "rm", "--force", "/dev/"+db.VG+"/"+db.LV)
+	}
+
 	// Ceph is healthy afterwards only if the replacement has archived the crash.
-	k.replace(t, plainA)
+	k.replaceWith(t, unlinkDB, plainA)
 	k.untilListed(t, "the new disk is not failing", fmt.Sprintf(`(?m)^%d .* up, in +no SMART data$`, id))
 
 	// Later steps crash OSDs that are not replaced.
@@ -338,9 +344,15 @@ func (k *kernelCluster) replaceFailed(t *testing.T) {
 
 // replace replaces the OSDs in some slots, whose disks are all swapped at once. No other OSD restarts.
 func (k *kernelCluster) replace(t *testing.T, slots ...int) {
+	k.replaceWith(t, func(map[int]osdRecord) {}, slots...)
+}
+
+// replaceWith is like replace, and calls beforeSwap with the destroyed OSDs, by their slots.
+func (k *kernelCluster) replaceWith(t *testing.T, beforeSwap func(old map[int]osdRecord), slots ...int) {
 	before, err := k.upSince(t.Context())
 	noError(t, err)
 	old := k.requestSwap(t, slots...)
+	beforeSwap(old)
 	k.swapDisks(t, old)
 	k.expectReplaced(t, old)
 	now, err := k.upSince(t.Context())

@@ -160,10 +160,16 @@ func (j *job) closeMappings(ctx context.Context, lvs []wire.LV) error {
 	return nil
 }
 
-// activateVG activates a VG, which may be inactive after a reboot.
+// activateVG makes the LVs of a VG available as /dev/VG/LV. They may be inactive after a reboot.
 func (j *job) activateVG(ctx context.Context, vg string) error {
 	if err := j.runLVM(ctx, "vgchange", "--activate", "y", vg); err != nil {
 		return fmt.Errorf("activating the volume group %s: %w", vg, err)
+	}
+
+	// An LV that is active already does not get its link from vgchange. It can lack one if its OSD had a failing disk:
+	// the OSD's pod then refreshes its LVs, udev deletes their links, and the pod is stopped before it has restored them.
+	if err := j.runLVM(ctx, "vgmknodes", vg); err != nil {
+		return fmt.Errorf("creating the links of the volume group %s: %w", vg, err)
 	}
 	return nil
 }

@@ -44,6 +44,8 @@ type lv struct {
 	head []byte
 	// half means that mkfs has not finished inside this encrypted volume.
 	half bool
+	// unlinked means that the volume is active, but that /dev/VG/LV is missing.
+	unlinked bool
 }
 
 // world is a node and a Ceph that behave like what was captured of real ones: the
@@ -315,7 +317,7 @@ func (w *world) Head(_ context.Context, path string) ([]byte, error) {
 	if l := w.lvs[w.open[strings.TrimPrefix(path, "/dev/mapper/")]]; l != nil {
 		return labelOf(l.tags["ceph.osd_fsid"], 5, !l.half), nil
 	}
-	if l := w.lvs[strings.TrimPrefix(path, "/dev/")]; l != nil {
+	if l := w.lvs[strings.TrimPrefix(path, "/dev/")]; l != nil && !l.unlinked {
 		return l.head, nil
 	}
 	return nil, errors.New("no such device " + path)
@@ -440,6 +442,12 @@ func (w *world) Run(_ context.Context, name string, args ...string) ([]byte, err
 	case "vgchange":
 		if w.vgs[last] == "" {
 			return nil, errors.New("no volume group " + last)
+		}
+	case "vgmknodes":
+		for name, l := range w.lvs {
+			if strings.HasPrefix(name, last+"/") {
+				l.unlinked = false
+			}
 		}
 	case "vgcreate":
 		w.wrote(last)

@@ -602,3 +602,15 @@ func TestTakenAfterTheClaim(t *testing.T) {
 		t.Errorf("the next attempt: %+v, %v; want Refused, with the id still destroyed", out.Replaced, err)
 	}
 }
+
+// The pod of an OSD with a failing disk can leave the DB volume active, but without its link in /dev.
+func TestDBVolumeWithoutItsLink(t *testing.T) {
+	withDB := layout{lvm: true, db: true}
+	w := newWorld(withDB)
+	w.lvs["fast/db5"].unlinked = true
+
+	out, err := Run(t.Context(), w, w, requestFor(withDB), now)
+	if err != nil || w.made != 1 {
+		t.Errorf("the result is %+v, %v with %d new OSDs, want one new OSD", out.Replaced, err, w.made)
+	}
+}
