@@ -91,7 +91,7 @@ func TestStepsOfAVolume(t *testing.T) {
 	encrypted := func(h *host) { h.found[0].Encrypted = true }
 	mapped := func(h *host) { encrypted(h); h.disk("mapper/uuid-lv", label.Size, nil) }
 	failing := func(what string) func(*host) { return func(h *host) { h.fails = what } }
-	const zapped = "lvchange ceph-volume"
+	const zapped = "lvchange vgmknodes ceph-volume"
 	for name, c := range map[string]struct {
 		before func(*host)
 		// wantPrograms are the programs that run, in order.
@@ -113,6 +113,7 @@ func TestStepsOfAVolume(t *testing.T) {
 		"the scan fails":         {before: failing("scan 1"), wantMessages: "scan 1 has failed"},
 		"lvs fails":              {before: failing("lvs"), wantMessages: "verifying its owner"},
 		"it cannot be activated": {before: failing("lvchange"), wantPrograms: "lvchange", wantMessages: "activating it"},
+		"it cannot be linked":    {before: failing("vgmknodes"), wantPrograms: "lvchange vgmknodes", wantMessages: "creating its link"},
 		"ceph-volume fails":      {before: failing("ceph-volume"), wantPrograms: zapped, wantMessages: "ceph-volume has failed"},
 		"the second scan fails":  {before: failing("scan 2"), wantPrograms: zapped, wantMessages: "checking whether"},
 		"only volumes are looked for": {
@@ -136,7 +137,7 @@ func TestStepsOfAVolume(t *testing.T) {
 				h.found[0].LVUUID = ""
 				h.volume("db", osd1, ourFSID, device.RoleDB)
 			},
-			wantPrograms: "lvchange",
+			wantPrograms: "lvchange vgmknodes",
 			wantMessages: "ceph-volume does not report|another part",
 		},
 	} {

@@ -343,8 +343,14 @@ func (h Host) activateLV(ctx context.Context, req task.Request, target part) err
 		return err
 	}
 
-	if _, err := h.Run.Run(ctx, "lvchange", "--activate", "y", target.VG+"/"+target.LV); err != nil {
+	lv := target.VG + "/" + target.LV
+	if _, err := h.Run.Run(ctx, "lvchange", "--activate", "y", lv); err != nil {
 		return fmt.Errorf("activating it: %w", err)
+	}
+
+	// The pod of an OSD with a failing disk can leave an active LV without its link, which lvchange does not restore.
+	if _, err := h.Run.Run(ctx, "vgmknodes", lv); err != nil {
+		return fmt.Errorf("creating its link: %w", err)
 	}
 	return nil
 }

@@ -232,7 +232,7 @@ func TestVolumes(t *testing.T) {
 	if r := h.clean(request(task.OSD{ID: 1, UUID: osd1})); len(r.Failures()) > 0 {
 		t.Errorf("report = %v, want no failure", r)
 	}
-	if diff := cmp.Diff([]string{"lvchange --activate y vg/lv", "ceph-volume lvm zap --destroy --osd-fsid " + osd1}, h.runs); diff != "" {
+	if diff := cmp.Diff([]string{"lvchange --activate y vg/lv", "vgmknodes vg/lv", "ceph-volume lvm zap --destroy --osd-fsid " + osd1}, h.runs); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if !allZero(h.read(path, 1<<30, 64)) {
@@ -251,7 +251,7 @@ func TestEncryptedVolumes(t *testing.T) {
 	found.VG, found.LV, found.LVUUID, found.Encrypted = "vg", "lv", lvUUID, true
 	h.findsRawData("mapper/"+lvUUID, osd1, ourFSID, 1)
 	r := h.clean(request(task.OSD{ID: 1, UUID: osd1}))
-	want := []string{"cryptsetup close " + lvUUID, "lvchange --activate y vg/lv", "ceph-volume lvm zap --destroy --osd-fsid " + osd1}
+	want := []string{"cryptsetup close " + lvUUID, "lvchange --activate y vg/lv", "vgmknodes vg/lv", "ceph-volume lvm zap --destroy --osd-fsid " + osd1}
 	if diff := cmp.Diff(want, h.runs); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
