@@ -11,7 +11,7 @@ import (
 // A remedy must not contain text from tenants or nodes. The type advice.Text enforces that, unless code assigns the field
 // Remedy or converts a string. Only finding.go may do either.
 func TestRemediesAreBuiltInOneFile(t *testing.T) {
-	bypass := regexp.MustCompile(`\.Remedy \+?= |\bRemedy: |advice\.Text\(`)
+	bypass := regexp.MustCompile(`\.Remedy \+?= |Remedy: |advice\.Text\(`)
 	files, err := filepath.Glob("*.go")
 	if err != nil {
 		t.Fatal(err)
