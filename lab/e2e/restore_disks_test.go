@@ -444,7 +444,7 @@ func (l *withoutBackup) generateOMapInfo(t *testing.T) {
 	}
 	l.awaitOutput(t, "ceph fs subvolume metadata get "+subvolume+" csi", "^"+repairFile.Name+"\n")
 
-	// It follows a volume that is bound anew while it runs.
+	// It follows a volume that is bound again while it runs.
 	renamed := ceph.PVC{Namespace: populated.Namespace, Name: "renamed"}
 	for _, move := range [][2]ceph.PVC{{populated, renamed}, {renamed, populated}} {
 		l.deletePVC(t, move[0])

@@ -269,7 +269,7 @@ cephECBlockPools:
 		StorageClass/ceph-block .parameters.imageFeatures layering
 		StorageClass/block-ec .parameters.imageFeatures layering`)
 
-	// Classes that are created anew get the new default.
+	// Classes that are recreated get the new default.
 	for _, class := range existing {
 		must(t, a.Delete(t.Context(), class))
 	}

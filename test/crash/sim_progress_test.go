@@ -118,7 +118,7 @@ func (s *simulation) expectProgress(int) error {
 
 // partWay runs until at most pick percent of the current tasks are left, or none has advanced for a minute.
 func (s *simulation) partWay(pick int) error {
-	const patience = 12 // rounds, which make a minute
+	const maxRounds = 12 // one minute
 	v, err := s.survey()
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func (s *simulation) partWay(pick int) error {
 
 	left := v.tasks()
 	goal := len(left) * pick / 100
-	for rounds := 0; len(left) > goal && rounds < patience; rounds++ {
+	for rounds := 0; len(left) > goal && rounds < maxRounds; rounds++ {
 		if _, err := s.step(); err != nil {
 			return err
 		}

@@ -32,7 +32,7 @@ func (s *state) planHung() (plan kit.Plan) {
 			if runs && !registered && s.now.Sub(pod.CreationTimestamp.Time) >= hungAfter {
 				plan = kit.Join(plan, s.planRestart(id, pod))
 			} else if pod.Annotations[names.MDSMissingSinceAnnotation] != "" {
-				// The daemon no longer counts as hung, so its time starts anew if it goes missing again.
+				// The daemon no longer counts as hung, so its timeout starts again if it goes missing again.
 				clearTime := kit.Edit("", pod, func(pod *corev1.Pod) { delete(pod.Annotations, names.MDSMissingSinceAnnotation) })
 				clearTime.IfExists = true
 				plan.Do = append(plan.Do, clearTime)

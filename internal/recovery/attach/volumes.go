@@ -315,7 +315,7 @@ func (p *volumePlanner) whyUndecided(volume provisioned.Volume) string {
 }
 
 // hasRival reports whether another volume could be a PVC's. The record names the first PVC of a volume, but a populator,
-// an undelete and the renaming of a PVC all bind a volume anew.
+// an undelete and the renaming of a PVC all bind a volume again.
 func (p *volumePlanner) hasRival(pvc *corev1.PersistentVolumeClaim, volume provisioned.Volume) bool {
 	return slices.ContainsFunc(p.strays, func(other provisioned.Volume) bool {
 		fits := p.hasKindOf(pvc, other) && misfit(other, pvc) == ""

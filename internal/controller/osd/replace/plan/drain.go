@@ -61,7 +61,7 @@ func (s State) planIntactOSD() Action {
 	}
 
 	// An OSD that was out at the request may be in now, because Ceph marks a failed OSD in again when it boots. The start of
-	// its drain is then recorded anew, so that a cancellation knows that it has to mark the OSD in.
+	// its drain is then recorded again, so that a cancellation knows that it has to mark the OSD in.
 	cameBackIn := s.In && !s.Saved.Before.In
 	drainUnrecorded := s.Saved.Drain == nil || cameBackIn
 
