@@ -18,9 +18,9 @@ const (
 	// maxNamesPerKind limits how many blockers of one kind a message names, so that it has room for the other kinds.
 	maxNamesPerKind = 5
 
-	// deleteThem is the usual hint for blockers, or its beginning.
+	// deleteThem is the usual hint for blockers.
 	deleteThem = "delete them"
-	// copyOutFirst goes before deleteThem if that would destroy data.
+	// copyOutFirst goes before a hint to delete blockers, if that would destroy data.
 	copyOutFirst = "copy out their data, which would be lost, and then "
 )
 
@@ -53,7 +53,7 @@ func (b Blockers) holdData() bool {
 	})
 }
 
-// Wait returns the wait that blocks the deletion, or nil if there are no blockers. If the hint begins with "delete them"
+// Wait returns the wait that blocks the deletion, or nil if there are no blockers. If the hint begins with "delete"
 // and a blocker holds data, the wait advises to copy the data out first. Any other hint must say itself how to keep data.
 func (b Blockers) Wait(hint string) *Wait {
 	if len(b) == 0 {
@@ -69,7 +69,7 @@ func (b Blockers) Wait(hint string) *Wait {
 
 // keepDataFirst puts the advice to copy the data out before a hint to delete blockers that hold data.
 func keepDataFirst(wait Wait) Wait {
-	if wait.HoldsData && strings.HasPrefix(wait.Hint, deleteThem) {
+	if wait.HoldsData && strings.HasPrefix(wait.Hint, "delete ") {
 		wait.Hint = copyOutFirst + wait.Hint
 	}
 	return wait

@@ -53,6 +53,7 @@ func TestBlockersAdviseToKeepDataFirst(t *testing.T) {
 		"data":              {waits: []*kit.Wait{pvc}, want: copyOut + "delete them"},
 		"a subvolume":       {waits: []*kit.Wait{wait("subvolume", "delete them")}, want: copyOut + "delete them"},
 		"a longer hint":     {waits: []*kit.Wait{wait("bucket", "delete them, or force it")}, want: copyOut + "delete them, or force it"},
+		"other words":       {waits: []*kit.Wait{wait("PVC", "delete the volumes")}, want: copyOut + "delete the volumes"},
 		"another hint":      {waits: []*kit.Wait{wait("bucket", "link them")}, want: "link them"},
 		"data comes first":  {waits: []*kit.Wait{pvc, pool}, want: copyOut + "delete them"},
 		"data comes second": {waits: []*kit.Wait{pool, pvc}, want: copyOut + "delete them"},
