@@ -163,7 +163,12 @@ func (p *process) controllersAllowedToRun(ctx context.Context, watched scope, li
 			return nil, err
 		}
 	}
-	standByReason := cmp.Or(refused.standByReason, conflict)
+
+	// A cluster that cannot be adopted comes first, because stopping the former operator would not help then.
+	reason, message := reasonFormerOperator, conflict
+	if refused.standByReason != "" {
+		reason, message = reasonUnadoptable, refused.standByReason
+	}
 
 	// The poll is not a runnable of the manager, which would start only after the caches have synced.
 	go func() {
@@ -190,13 +195,13 @@ func (p *process) controllersAllowedToRun(ctx context.Context, watched scope, li
 	var run []entry
 	for _, kind := range []string{"CephCluster", "Driver"} {
 		if i := slices.IndexFunc(list, func(e entry) bool { return kit.KindOf(e.Primary) == kind }); i >= 0 {
-			def := defineConflict(list[i].Primary, standByReason)
+			def := defineConflict(list[i].Primary, reason, message)
 			run = append(run, entry{def.Options.Name, list[i].group, def})
 		}
 	}
 
-	if standByReason != "" {
-		p.log.Error(errors.New(standByReason), "standing by")
+	if message != "" {
+		p.log.Error(errors.New(message), "standing by")
 		return run, nil
 	}
 
@@ -209,15 +214,17 @@ func (p *process) controllersAllowedToRun(ctx context.Context, watched scope, li
 	return run, nil
 }
 
-// reasonFormerOperator is the reason of names.ConditionOperatorConflict.
-const reasonFormerOperator = "FormerOperatorRunning"
-
-// reasonUnadoptable means that the cluster's release of Rook or Ceph cannot be adopted.
-const reasonUnadoptable = "Unadoptable"
+// The reasons of names.ConditionOperatorConflict.
+const (
+	// reasonFormerOperator means that Rook or ceph-csi-operator still runs.
+	reasonFormerOperator = "FormerOperatorRunning"
+	// reasonUnadoptable means that the cluster's release of Rook or Ceph cannot be adopted.
+	reasonUnadoptable = "Unadoptable"
+)
 
 // defineConflict returns the conflictController for the objects of one kind. An empty message removes the condition.
-func defineConflict(kind kit.Object, message string) kit.Definition {
-	return kit.Define(conflictController{kind, message}, kit.Options{
+func defineConflict(kind kit.Object, reason, message string) kit.Definition {
+	return kit.Define(conflictController{kind, reason, message}, kit.Options{
 		Name: "conflict-" + strings.ToLower(kit.KindOf(kind)), Concurrency: 1, Report: kit.Report{None: true},
 	})
 }
@@ -226,6 +233,7 @@ func defineConflict(kind kit.Object, message string) kit.Definition {
 // It is the only controller that runs then, and it writes nothing but its condition.
 type conflictController struct {
 	kind    kit.Object
+	reason  string
 	message string
 }
 
@@ -243,9 +251,9 @@ func (c conflictController) Plan(kit.Object, struct{}) kit.Plan {
 		return kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionOperatorConflict}}}
 	}
 	return kit.Plan{
-		Conditions: []kit.Condition{{Type: names.ConditionOperatorConflict, Status: metav1.ConditionTrue, Reason: reasonFormerOperator, Message: c.message}},
+		Conditions: []kit.Condition{{Type: names.ConditionOperatorConflict, Status: metav1.ConditionTrue, Reason: c.reason, Message: c.message}},
 		// The other operator may drop the condition, so it is restored periodically.
-		Wait: &kit.Wait{Reason: reasonFormerOperator, Message: c.message, Blocked: true, For: 30 * time.Second},
+		Wait: &kit.Wait{Reason: c.reason, Message: c.message, Blocked: true, For: 30 * time.Second},
 	}
 }
 

@@ -229,3 +229,37 @@ func TestUnadoptableClusterStopsNoRunningOne(t *testing.T) {
 		}
 	})
 }
+
+// No former operator runs here, so the reason must not send the user to look for one.
+func TestStandingByForAnUnadoptableCluster(t *testing.T) {
+	testlevel.Integration(t)
+	ns := server.Namespace(t)
+	c := server.Client(t, scheme())
+	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
+	t.Setenv(envCurrentOnly, "true")
+
+	labels := map[string]string{"app": "rook-ceph-mon", former.VersionLabel: "v1.9.0"}
+	tooOld := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "rook-ceph-mon-a", Labels: labels}}
+	tooOld.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
+	tooOld.Spec.Template.Labels = labels
+	tooOld.Spec.Template.Spec.Containers = []corev1.Container{{Name: "mon", Image: "i"}}
+	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "a"}, Spec: cephv1.ClusterSpec{External: cephv1.ExternalSpec{Enable: true}}}
+	if err := errors.Join(createUntilEnd(t, c, tooOld), createUntilEnd(t, c, cl)); err != nil {
+		t.Fatal(err)
+	}
+
+	f := testFlags(t, ns)
+	start(t, f)
+	waitReady(t, f)
+
+	eventually(t, "the condition", func() error {
+		if err := c.Get(t.Context(), client.ObjectKeyFromObject(cl), cl); err != nil {
+			return err
+		}
+		got := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOperatorConflict)
+		if got == nil || got.Reason != reasonUnadoptable {
+			return fmt.Errorf("the condition is %v, want the reason %s", got, reasonUnadoptable)
+		}
+		return nil
+	})
+}
