@@ -40,7 +40,7 @@ func TestObjectIntegrations(t *testing.T) {
 	g.secret(t, "my-store-tls", "--from-file="+g.dir+"/tls.crt", "--from-file="+g.dir+"/tls.key")
 	g.secret(t, "my-store-ca", "--from-file=cabundle="+g.dir+"/tls.crt")
 	g.create(t, readExample(t, "object-store-minimal.yaml", "port: 80", "port: 80\n    securePort: 443\n    sslCertificateRef: my-store-tls"))
-	g.store.ready()
+	g.awaitGateways(t)
 	g.env = "gateway=" + c.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "service", "rook-ceph-rgw-my-store", "-o=jsonpath={.spec.clusterIP}") + "\n"
 	// Debian 12's curl signs uploads to a directory and query strings wrongly.
 	g.env += "curl() { " + installConda(t, "curl=8.23.0") + `/curl "$@"; }` + "\n"
@@ -63,6 +63,22 @@ func (c *cluster) newIntegrations(t *testing.T) integrations {
 	return g
 }
 
+// awaitGateways waits until only gateways with the store's current settings run. The store is ready as soon as its
+// Deployment has rolled out, but the Service sends requests to a terminating gateway for a moment longer.
+func (g integrations) awaitGateways(t *testing.T) {
+	t.Helper()
+	g.store.ready()
+
+	testlab.Until(t, stepTimeout, "the former gateways are gone", func(context.Context) error {
+		terminating := g.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pods", "--selector=app=rook-ceph-rgw",
+			"-o", "jsonpath={.items[?(@.metadata.deletionTimestamp)].metadata.name}")
+		if terminating != "" {
+			return fmt.Errorf("still terminating: %s", terminating)
+		}
+		return nil
+	})
+}
+
 // serveVault starts Vault with TLS on port 8200, and lets later scripts use it as root. It needs tls.crt and tls.key.
 func (g *integrations) serveVault(t *testing.T) {
 	t.Helper()
@@ -78,7 +94,7 @@ func testVault(t *testing.T, g integrations) {
 	g.secret(t, "my-store-vault", "--from-file="+g.dir+"/token", "--from-file=cert="+g.dir+"/tls.crt", "--from-file=key="+g.dir+"/tls.key")
 	g.lab.Apply(t, readExample(t, "object-store-vault.yaml", "vault.example.net", network.ControlIP))
 	defer g.store.kubectl("patch", "--type=merge", "-p", `{"spec": {"security": null}}`)
-	g.store.ready()
+	g.awaitGateways(t)
 	g.newCephObject(t, "CephObjectStoreUser", "sse", "store: my-store").ready()
 	g.load(t, ceph.Namespace, "secret/rook-ceph-object-user-my-store-sse")
 
@@ -113,7 +129,7 @@ vault secrets enable -path=rgw kv-v2; until openssl rand -base64 32 | tr -d '\n'
 	mutual := `{"VAULT_ADDR": "https://` + network.ControlIP + `:8443", "VAULT_CLIENT_CERT": "my-store-vault", "VAULT_CLIENT_KEY": "my-store-vault"`
 	g.store.kubectl("patch", "--type=merge", "-p", `{"spec": {"security": {"s3": {"connectionDetails": `+mutual+`}},
 		"kms": {"connectionDetails": `+mutual+`, "VAULT_SECRET_ENGINE": "kv", "VAULT_BACKEND_PATH": "rgw"}}}}}`)
-	g.store.ready()
+	g.awaitGateways(t)
 	g.sh(t, `s3 /sse/kv -T small -H x-amz-server-side-encryption:aws:kms -H x-amz-server-side-encryption-aws-kms-key-id:reports
 for name in kv s3; do s3 /sse/$name | cmp - small; done
 for name in plain kms s3 large kv ''; do s3 /sse/$name -X DELETE; done
@@ -144,7 +160,7 @@ received() { rabbit /queues/team-a/reports/get -d '{"count": 100, "ackmode": "ac
 	kill := g.serve(t, "rabbitmq", broker, "rabbit /overview")
 	g.sh(t, "rabbit /definitions -d @rabbitmq.json")
 	g.store.kubectl("patch", "--type=merge", "-p", `{"spec": {"allowUsersInNamespaces": ["team-a"], "gateway": {"caBundleRef": "my-store-ca"}}}`)
-	g.store.ready()
+	g.awaitGateways(t)
 	g.create(t, "{apiVersion: v1, kind: Namespace, metadata: {name: team-a}}\n")
 	g.create(t, readExample(t, "storageclass-bucket.yaml"))
 	g.create(t, readExample(t, "bucket-notification-amqp.yaml", "rabbitmq.example.net", network.ControlIP))
@@ -201,7 +217,7 @@ END`)
 	g.secret(t, "my-store-keystone", "--from-literal=OS_USERNAME=rgw", "--from-literal=OS_PASSWORD=rgw-password",
 		"--from-literal=OS_PROJECT_NAME=service", "--from-literal=OS_USER_DOMAIN_NAME=Default")
 	g.lab.Apply(t, readExample(t, "object-store-keystone.yaml", "keystone.example.net", network.ControlIP))
-	g.store.ready()
+	g.awaitGateways(t)
 
 	t.Log("Swift: a project's members, another project, a role that is not accepted")
 	g.sh(t, `echo from swift >note; as ann team-a swift upload shared note; as ann team-a swift download shared note -o - | cmp - note
@@ -218,7 +234,7 @@ SecretKey=$secret; s3 /shared/note; s3 /shared/from-s3 -T note; as ann team-a sw
 
 	t.Log("Swift at the root, without S3")
 	g.store.kubectl("patch", "--type=merge", "-p", `{"spec": {"protocols": {"swift": {"urlPrefix": "/"}}}}`)
-	g.store.ready()
+	g.awaitGateways(t)
 	const atRoot = `. ./ann; OS_STORAGE_URL=${OS_STORAGE_URL/swift\//}; `
 	g.sh(t, atRoot+`swift download shared from-s3 -o -`, "from swift")
 
