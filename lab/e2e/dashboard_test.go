@@ -91,6 +91,9 @@ func (c *cluster) changePassword(t *testing.T, old string) {
 	t.Helper()
 	const url = "https://" + dashboardService + ":8443"
 	const text = "Another-Password-7\n" // as an editor leaves it
+	var before struct{ Password string }
+	noError(t, c.cephJSON(t.Context(), &before, "dashboard", "ac-user-show", "admin"))
+
 	b, err := json.Marshal(map[string]any{"stringData": map[string]string{"password": text}})
 	if err != nil {
 		t.Fatal(err)
@@ -99,6 +102,18 @@ func (c *cluster) changePassword(t *testing.T, old string) {
 		t.Fatal(err)
 	}
 	begun := time.Now()
+
+	// Ceph disables the account after ten failed logins, so the new password is tried only once Ceph has it.
+	testlab.Until(t, stepTimeout, "Ceph has the new password", func(ctx context.Context) error {
+		var now struct{ Password string }
+		if err := c.cephJSON(ctx, &now, "dashboard", "ac-user-show", "admin"); err != nil {
+			return err
+		}
+		if now == before {
+			return errors.New("its hash is unchanged")
+		}
+		return nil
+	})
 	testlab.Until(t, stepTimeout, "the new password logs in", func(ctx context.Context) error { return c.login(ctx, url, strings.TrimSpace(text)) })
 	measured(t, "dashboard/from-secret-to-login", time.Since(begun))
 	if err := c.login(t.Context(), url, old); err == nil {
