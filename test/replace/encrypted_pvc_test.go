@@ -178,7 +178,7 @@ func TestEncryptedPVCCases(t *testing.T) {
 			cluster: onPinnedPVCs(),
 			acts: []kittest.Act{
 				encryptDeviceSet,
-				step.wantInStatus("4 of 4 OSDs are known to be encrypted"),
+				step.wantInStatus("OSDMigration=True Complete: all 4 OSDs are encrypted"),
 				step.wantReadyPodWith(3, "fetch-key"),
 				step.wantLUKSKeys(luksState{keys: 4, clusters: 1, finalizers: 1}),
 				step.wantPVCs(8),

@@ -145,7 +145,7 @@ func TestMigrationCases(t *testing.T) {
 					cl.Spec.Storage.Config = nil
 					cl.Spec.Storage.Migration.Confirmation = cephv1.MigrationConfirmation
 				}),
-				step.wantInStatus("6 of 6 OSDs"),
+				step.wantInStatus("OSDMigration=True Complete: all 6 OSDs are encrypted"),
 			},
 		},
 		"refused without room to drain": {
