@@ -559,12 +559,14 @@ func TestInPlaceBadInput(t *testing.T) {
 			step.wantAllPGsClean(),
 		)),
 		"the disk in the slot is another OSD already": onThreeDisks(steps(
-			step.pullDisk(2),
+			// The disk is added first, because a disk that arrives after the pull is held for osd.2.
 			addDisk,
 			step.rescan(),
 			step.wantOSDs(osdCount{total: 4, in: 4}),
+			step.pullDisk(2),
 			moveToOldSlot,
 			step.requestReplacement(2),
+			step.wantPhase(2, readyForSwap, "the disk in the slot of osd.2 already serves this cluster as osd.3"),
 			step.wantPhase(2, readyForSwap, "kubectl castellan osd replace abandon 2"),
 			step.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(2), 2),
 			step.wantOSDs(osdCount{total: 3, in: 3}),
