@@ -112,6 +112,7 @@ func TestSwapWithoutTheField(t *testing.T) {
 		cl.Spec.Storage.Nodes[2].Devices = []cephv1.Device{{Name: env.sim.Disks("n3")[0].Links[0]}}
 		return env.client.Update(ctx, cl)
 	})
+	rescanAgain := step.editCluster(func(cl *cephv1.CephCluster) { cl.Annotations[names.RescanAnnotation] = "once more" })
 	const advice = "change spec.storage.nodes[2].devices[0].name to "
 
 	playAll(t, map[string]story{
@@ -152,6 +153,22 @@ func TestSwapWithoutTheField(t *testing.T) {
 				step.rescan(),
 				step.wantOSDs(osdCount{total: 3, in: 3}),
 				step.wantAllPGsClean(),
+			),
+		},
+		"a removal frees a disk in another slot": {
+			cluster: threeHostsOneDisk,
+			acts: steps(
+				step.pullDisk(2),
+				step.addDiskToN3("sdc", 1),
+				step.rescan(),
+				step.wantUnformattedOnN3("sdc"),
+				step.wantInStatus("run kubectl castellan osd remove 2 and request a rescan"),
+				step.request(spec.Remove, 2),
+				rescanAgain,
+				step.wantRemoved(2),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
+				step.wantAllPGsClean(),
+				step.wantNoTraceOfSwap(),
 			),
 		},
 		"the spec names the old disk": {
