@@ -8,7 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -113,6 +116,23 @@ func TestSwapWithoutTheField(t *testing.T) {
 		return env.client.Update(ctx, cl)
 	})
 	rescanAgain := step.editCluster(func(cl *cephv1.CephCluster) { cl.Annotations[names.RescanAnnotation] = "once more" })
+
+	// As in a CephCluster that is created again, the scan starts before the OSD has a Deployment. The node's earlier Job
+	// is deleted too, because the scan would wait for that, and the Deployment would be back first.
+	deleteDeploymentAndRescan := step.act("delete the Deployment of osd.2, and rescan", func(ctx context.Context, env *testEnv) error {
+		for _, object := range []client.Object{
+			&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: spec.Name(2)}},
+			&batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: spec.JobName("n3")}},
+		} {
+			if err := env.client.Delete(ctx, object, client.PropagationPolicy(metav1.DeletePropagationBackground)); err != nil {
+				return err
+			}
+		}
+
+		cl := env.cluster(ctx)
+		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.RescanAnnotation, "again")
+		return env.client.Update(ctx, cl)
+	})
 	const advice = "change spec.storage.nodes[2].devices[0].name to "
 
 	playAll(t, map[string]story{
@@ -129,6 +149,19 @@ func TestSwapWithoutTheField(t *testing.T) {
 				step.wantReplaced(2),
 				step.wantOSDs(osdCount{total: 3, in: 3}),
 				step.wantNoTraceOfSwap(),
+			),
+		},
+		"a scan leaves the disk alone while the OSD has no Deployment": {
+			cluster: threeHostsOneDisk,
+			acts: steps(
+				step.pullDisk(2),
+				step.insertNewDisk("n3"),
+				deleteDeploymentAndRescan,
+				step.wantOSDs(osdCount{total: 3, in: 3}),
+				step.wantInStatus("run `kubectl castellan osd replace 2`"),
+				step.requestReplacement(2),
+				step.wantReplaced(2),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
 			),
 		},
 		"all disks are blank": {

@@ -10,6 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -22,45 +23,57 @@ import (
 func (c *Provisioner) readOccupants(
 	ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed scan.Observed,
 ) (map[string][]wire.Occupant, error) {
-	nodes := slices.DeleteFunc(scan.Starting(cl, observed), func(node selection.Node) bool { return !observed.OSDHosts[node.Host] })
+	hasNoKnownOSD := func(node selection.Node) bool {
+		_, reported := observed.Reports[node.Name]
+		return !reported && !observed.OSDHosts[node.Host]
+	}
+	nodes := slices.DeleteFunc(scan.Starting(cl, observed), hasNoKnownOSD)
 	if len(nodes) == 0 {
 		return nil, nil
 	}
 
-	deployments, err := inventory.Deployments(ctx, c.Cache, cl.Namespace)
+	objects, err := inventory.Read(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return nil, err
 	}
+	rows, _ := c.Inventory.Join(objects, observed.Cluster.FSID) // an unreadable report must not prevent the scan that replaces it
 	osdMap, unreachable := readOSDMap(ctx, cluster)
 
 	byHost := map[string][]wire.Occupant{}
-	rows := c.Inventory.Workloads(deployments)
 	for _, id := range rows.IDs() {
-		workload := rows[id].Workload
-		inCeph, _ := osdMap.Find(id)
-		purged := unreachable == "" && inCeph.UUID != workload.Record.UUID
+		var annotations map[string]string
+		if workload := rows[id].Workload; workload.Exists() {
+			annotations = workload.Deployment.Annotations
+		}
 
 		// An OSD that is being removed reserves no disk. Its removal may even need the new disk as another OSD.
-		requests := spec.Requests(workload.Deployment.Annotations)
-		removed := slices.Contains(requests, spec.Remove)
-		if !workload.Scanned() || workload.OnPVC || purged || removed {
+		requests := spec.Requests(annotations)
+		if slices.Contains(requests, spec.Remove) {
 			continue
 		}
 
-		occupant := wire.Occupant{
-			OSD:       id,
-			UUID:      workload.Record.UUID,
-			UpFrom:    inCeph.UpFrom,
-			Data:      workload.Record.Data.Location(),
-			Neighbors: workload.Record.Neighbors,
+		inCeph, _ := osdMap.Find(id)
+		for _, record := range hostDisksOf(rows[id]) {
+			purged := unreachable == "" && inCeph.UUID != record.UUID
+			if purged {
+				continue
+			}
+
+			occupant := wire.Occupant{
+				OSD:       id,
+				UUID:      record.UUID,
+				UpFrom:    inCeph.UpFrom,
+				Data:      record.Data.Location(),
+				Neighbors: record.Neighbors,
+			}
+			if slices.Contains(requests, spec.Replace) {
+				occupant.With = annotations[names.ReplaceWithAnnotation]
+			}
+			if part := record.MetadataPart(); part != nil {
+				occupant.Metadata = part.Location()
+			}
+			byHost[record.Host] = append(byHost[record.Host], occupant)
 		}
-		if slices.Contains(requests, spec.Replace) {
-			occupant.With = workload.Deployment.Annotations[names.ReplaceWithAnnotation]
-		}
-		if part := workload.Record.MetadataPart(); part != nil {
-			occupant.Metadata = part.Location()
-		}
-		byHost[workload.Host] = append(byHost[workload.Host], occupant)
 	}
 
 	occupants := map[string][]wire.Occupant{}
@@ -69,4 +82,20 @@ func (c *Provisioner) readOccupants(
 		occupants[node.Name] = slices.DeleteFunc(slices.Clone(byHost[node.Host]), func(occupant wire.Occupant) bool { return slices.Contains(pending, occupant.OSD) })
 	}
 	return occupants, nil
+}
+
+// hostDisksOf returns the records that place an OSD on the disks of a host. Usually that is the record on its Deployment.
+//
+// Without a Deployment, the nodes' reports count. Another controller creates the Deployment from those reports, and a scan
+// can start before it has, for example when a deleted CephCluster is created again.
+func hostDisksOf(osd inventory.OSD) []reports.Record {
+	workload := osd.Workload
+	if !workload.Exists() {
+		return slices.DeleteFunc(slices.Clone(osd.Disks), func(record reports.Record) bool { return record.OnPVC() || record.NodeGone })
+	}
+
+	if !workload.Scanned() || workload.OnPVC {
+		return nil
+	}
+	return []reports.Record{workload.Record}
 }
