@@ -25,6 +25,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/kit/record"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
@@ -130,6 +131,7 @@ func (f *fixture) normalize(o runtime.Object) (*unstructured.Unstructured, error
 	case *batchv1.Job:
 		// What the API server and a Job's controller add differs between the two servers.
 		o.Spec.Selector, o.Spec.Template.Labels, o.Status, o.Finalizers = nil, nil, batchv1.JobStatus{}, nil
+		maskBootEpochs(o)
 	case *corev1.Secret:
 		// Keys are replaced with their owner's name, so a stale key shows up as a difference.
 		o.StringData = map[string]string{}
@@ -160,6 +162,23 @@ func (f *fixture) normalize(o runtime.Object) (*unstructured.Unstructured, error
 	}
 	u.SetGroupVersionKind(gvk)
 	return u, nil
+}
+
+// bootEpoch matches wire.Occupant.UpFrom in a Job's request.
+var bootEpoch = regexp.MustCompile(`"upFrom":[1-9][0-9]*`)
+
+// maskBootEpochs replaces the epochs in which a prepare Job's occupants had last booted. A scan may start before or after an OSD
+// restarts, and either epoch is right for that moment. An occupant that is missing, or that has no epoch, still differs.
+func maskBootEpochs(job *batchv1.Job) {
+	if job.Labels["app"] != spec.PrepareApp {
+		return
+	}
+
+	for _, container := range job.Spec.Template.Spec.Containers {
+		for i, variable := range container.Env {
+			container.Env[i].Value = bootEpoch.ReplaceAllString(variable.Value, `"upFrom":"EPOCH"`)
+		}
+	}
 }
 
 // normalizeStatus removes timestamps and history from a status.
