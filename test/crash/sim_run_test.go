@@ -50,8 +50,10 @@ import (
 
 const (
 	timeFormat = "Jan 2 15:04:05"
-	// settle is longer than the longest resync interval of a controller, which is one minute.
+	// settle is longer than the resync interval of the daemons' controllers, which is at most one minute.
 	settle = 65 * time.Second
+	// poolResync is the time within which the operator notices a change to a pool that was made in Ceph (docs/reference/pools.md).
+	poolResync = 5 * time.Minute
 	// graceRounds is for how many rounds after a fault an outage is not blamed on the operator. It may have decided to stop
 	// a daemon just before the fault, when that was safe, and such a stop takes this long to reach Ceph.
 	graceRounds = 3

@@ -172,7 +172,9 @@ func (s *simulation) lowerMinSize() error {
 	for range lost {
 		err = errors.Join(err, s.replaceDeadDisk(), s.wait(10*time.Minute), s.swap(0), s.wait(2*time.Minute), s.idle())
 	}
-	return errors.Join(err, setMinSize(func(p cephosd.Pool) int { return p.MinSize }))
+
+	// No watch reports a pool's min_size, so its warning about a single copy ends only with the pool's next resync.
+	return errors.Join(err, setMinSize(func(p cephosd.Pool) int { return p.MinSize }), s.wait(poolResync))
 }
 
 // checkPeople is a part of each round. It notes the consents, and checks the rule below-nearfull.
