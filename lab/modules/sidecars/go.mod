@@ -10,7 +10,7 @@ require (
 	github.com/coreos/go-systemd/v22 v22.7.0 // indirect
 	github.com/evanphx/json-patch v5.9.11+incompatible // indirect
 	github.com/evanphx/json-patch/v5 v5.9.11 // indirect
-	github.com/go-logr/logr v1.4.3 // indirect
+	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/zapr v1.3.0 // indirect
 	github.com/golang/protobuf v1.5.4 // indirect
 	github.com/grpc-ecosystem/go-grpc-middleware/providers/prometheus v1.1.1 // indirect
@@ -27,8 +27,8 @@ require (
 	go.uber.org/automaxprocs v1.6.0 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
 	go.uber.org/zap v1.28.0 // indirect
-	golang.org/x/crypto v0.56.0 // indirect
-	golang.org/x/sys v0.47.0 // indirect
+	golang.org/x/crypto v0.57.0 // indirect
+	golang.org/x/sys v0.48.0 // indirect
 	google.golang.org/grpc v1.83.2 // indirect
 	google.golang.org/protobuf v1.36.12-0.20260120151049-f2248ac996af // indirect
 	gopkg.in/evanphx/json-patch.v4 v4.13.0 // indirect
@@ -100,24 +100,24 @@ require (
 	go.opentelemetry.io/auto/sdk v1.2.1 // indirect
 	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.69.0 // indirect
 	go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp v0.69.0 // indirect
-	go.opentelemetry.io/otel v1.44.0 // indirect
-	go.opentelemetry.io/otel/exporters/otlp/otlptrace v1.44.0 // indirect
-	go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc v1.44.0 // indirect
-	go.opentelemetry.io/otel/metric v1.44.0 // indirect
-	go.opentelemetry.io/otel/sdk v1.44.0 // indirect
-	go.opentelemetry.io/otel/trace v1.44.0 // indirect
-	go.opentelemetry.io/proto/otlp v1.10.0 // indirect
+	go.opentelemetry.io/otel v1.45.0 // indirect
+	go.opentelemetry.io/otel/exporters/otlp/otlptrace v1.45.0 // indirect
+	go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc v1.45.0 // indirect
+	go.opentelemetry.io/otel/metric v1.45.0 // indirect
+	go.opentelemetry.io/otel/sdk v1.45.0 // indirect
+	go.opentelemetry.io/otel/trace v1.45.0 // indirect
+	go.opentelemetry.io/proto/otlp v1.11.0 // indirect
 	go.yaml.in/yaml/v2 v2.4.4 // indirect
 	go.yaml.in/yaml/v3 v3.0.4 // indirect
 	golang.org/x/exp v0.0.0-20260410095643-746e56fc9e2f // indirect
-	golang.org/x/net v0.58.0 // indirect
+	golang.org/x/net v0.60.0 // indirect
 	golang.org/x/oauth2 v0.36.0 // indirect
-	golang.org/x/sync v0.22.0 // indirect
-	golang.org/x/term v0.45.0 // indirect
-	golang.org/x/text v0.41.0 // indirect
+	golang.org/x/sync v0.23.0 // indirect
+	golang.org/x/term v0.46.0 // indirect
+	golang.org/x/text v0.42.0 // indirect
 	golang.org/x/time v0.15.0 // indirect
-	google.golang.org/genproto/googleapis/api v0.0.0-20260526163538-3dc84a4a5aaa // indirect
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260526163538-3dc84a4a5aaa // indirect
+	google.golang.org/genproto/googleapis/api v0.0.0-20260803160001-6ac0973c030d // indirect
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20260803160001-6ac0973c030d // indirect
 	gopkg.in/inf.v0 v0.9.1 // indirect
 	k8s.io/component-base v0.37.2 // indirect
 	k8s.io/kube-openapi v0.0.0-20260721132016-d427ff9ee9ad // indirect
@@ -135,22 +135,14 @@ tool (
 	github.com/kubernetes-csi/node-driver-registrar/cmd/csi-node-driver-registrar
 )
 
-exclude github.com/go-logr/logr v1.4.4
-
 exclude (
 	github.com/prometheus/client_golang v1.24.1
 	github.com/prometheus/client_golang v1.25.0
 )
 
-exclude (
-	golang.org/x/crypto v0.57.0
-	golang.org/x/crypto v0.58.0
-)
+exclude golang.org/x/crypto v0.58.0
 
-exclude (
-	golang.org/x/sys v0.48.0
-	golang.org/x/sys v0.49.0
-)
+exclude golang.org/x/sys v0.49.0
 
 exclude (
 	google.golang.org/grpc v1.84.0
@@ -303,7 +295,6 @@ exclude (
 )
 
 exclude (
-	go.opentelemetry.io/otel v1.45.0
 	go.opentelemetry.io/otel v1.46.0
 	go.opentelemetry.io/otel v1.47.0
 )
@@ -319,27 +310,21 @@ exclude (
 )
 
 exclude (
-	go.opentelemetry.io/otel/metric v1.45.0
 	go.opentelemetry.io/otel/metric v1.46.0
 	go.opentelemetry.io/otel/metric v1.47.0
 )
 
 exclude (
-	go.opentelemetry.io/otel/sdk v1.45.0
 	go.opentelemetry.io/otel/sdk v1.46.0
 	go.opentelemetry.io/otel/sdk v1.47.0
 )
 
 exclude (
-	go.opentelemetry.io/otel/trace v1.45.0
 	go.opentelemetry.io/otel/trace v1.46.0
 	go.opentelemetry.io/otel/trace v1.47.0
 )
 
-exclude (
-	go.opentelemetry.io/proto/otlp v1.11.0
-	go.opentelemetry.io/proto/otlp v1.11.1
-)
+exclude go.opentelemetry.io/proto/otlp v1.11.1
 
 exclude go.yaml.in/yaml/v2 v2.4.5
 
@@ -354,7 +339,6 @@ exclude (
 )
 
 exclude (
-	golang.org/x/net v0.59.0
 	golang.org/x/net v0.61.0
 	golang.org/x/net v0.62.0
 )
@@ -364,32 +348,21 @@ exclude (
 	golang.org/x/oauth2 v0.38.0
 )
 
-exclude (
-	golang.org/x/sync v0.23.0
-	golang.org/x/sync v0.24.0
-)
+exclude golang.org/x/sync v0.24.0
 
-exclude (
-	golang.org/x/term v0.46.0
-	golang.org/x/term v0.47.0
-)
+exclude golang.org/x/term v0.47.0
 
-exclude (
-	golang.org/x/text v0.42.0
-	golang.org/x/text v0.43.0
-)
+exclude golang.org/x/text v0.43.0
 
 exclude golang.org/x/time v0.16.0
 
 exclude (
-	google.golang.org/genproto/googleapis/api v0.0.0-20260803160001-6ac0973c030d
 	google.golang.org/genproto/googleapis/api v0.0.0-20260819154853-08b0e4226688
 	google.golang.org/genproto/googleapis/api v0.0.0-20260928230214-8a89bd6388cc
 	google.golang.org/genproto/googleapis/api v0.0.0-20261026165753-2ffab32bce7e
 )
 
 exclude (
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260803160001-6ac0973c030d
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260819154853-08b0e4226688
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260825221802-da73d73af1c5
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260928230214-8a89bd6388cc
