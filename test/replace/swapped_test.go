@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
@@ -133,6 +134,15 @@ func TestSwapWithoutTheField(t *testing.T) {
 		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.RescanAnnotation, "again")
 		return env.client.Update(ctx, cl)
 	})
+	setCephUnreachable := func(unreachable bool) kittest.Act {
+		return step.act(fmt.Sprintf("Ceph is unreachable: %t", unreachable), func(_ context.Context, env *testEnv) error {
+			env.injectCephFault = nil
+			if unreachable {
+				env.injectCephFault = func(ceph.Command) cephFault { return timesOut }
+			}
+			return nil
+		})
+	}
 	const advice = "change spec.storage.nodes[2].devices[0].name to "
 
 	playAll(t, map[string]story{
@@ -158,6 +168,22 @@ func TestSwapWithoutTheField(t *testing.T) {
 				step.insertNewDisk("n3"),
 				deleteDeploymentAndRescan,
 				step.wantOSDs(osdCount{total: 3, in: 3}),
+				step.wantInStatus("run `kubectl castellan osd replace 2`"),
+				step.requestReplacement(2),
+				step.wantReplaced(2),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
+			),
+		},
+		"a scan waits for the mons while the OSD has no Deployment": {
+			cluster: threeHostsOneDisk,
+			acts: steps(
+				step.pullDisk(2),
+				step.insertNewDisk("n3"),
+				setCephUnreachable(true),
+				deleteDeploymentAndRescan,
+				step.waitAMinute(),
+				setCephUnreachable(false),
+				step.waitAMinute(),
 				step.wantInStatus("run `kubectl castellan osd replace 2`"),
 				step.requestReplacement(2),
 				step.wantReplaced(2),

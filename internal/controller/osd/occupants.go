@@ -20,21 +20,23 @@ import (
 //
 // OSDs that are up are included, because Ceph may notice a swap later than the scan does. OSDs that already wait for a
 // replacement disk are left out, because the request lists them as pending.
+//
+// If the scans must wait for Ceph, waitForCeph is why it is unreachable.
 func (c *Provisioner) readOccupants(
 	ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed scan.Observed,
-) (map[string][]wire.Occupant, error) {
+) (occupants map[string][]wire.Occupant, waitForCeph string, err error) {
 	hasNoKnownOSD := func(node selection.Node) bool {
 		_, reported := observed.Reports[node.Name]
 		return !reported && !observed.OSDHosts[node.Host]
 	}
 	nodes := slices.DeleteFunc(scan.Starting(cl, observed), hasNoKnownOSD)
 	if len(nodes) == 0 {
-		return nil, nil
+		return nil, "", nil
 	}
 
 	objects, err := inventory.Read(ctx, c.Cache, cl.Namespace)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	rows, _ := c.Inventory.Join(objects, observed.Cluster.FSID) // an unreadable report must not prevent the scan that replaces it
 	osdMap, unreachable := readOSDMap(ctx, cluster)
@@ -76,12 +78,19 @@ func (c *Provisioner) readOccupants(
 		}
 	}
 
-	occupants := map[string][]wire.Occupant{}
+	occupants = map[string][]wire.Occupant{}
 	for _, node := range nodes {
 		pending := scan.IDs(observed.Slots[node.Name])
 		occupants[node.Name] = slices.DeleteFunc(slices.Clone(byHost[node.Host]), func(occupant wire.Occupant) bool { return slices.Contains(pending, occupant.OSD) })
+
+		// A scan replaces the node's report, which is the only record of a swapped disk until its OSD has a Deployment. Without
+		// Ceph, no Deployment is created, and a purged OSD cannot be told from one that exists.
+		lacksDeployment := func(occupant wire.Occupant) bool { return !rows[occupant.OSD].Workload.Exists() }
+		if unreachable != "" && slices.ContainsFunc(occupants[node.Name], lacksDeployment) {
+			return nil, unreachable, nil
+		}
 	}
-	return occupants, nil
+	return occupants, "", nil
 }
 
 // hostDisksOf returns the records that place an OSD on the disks of a host. Usually that is the record on its Deployment.

@@ -167,7 +167,7 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	if err != nil {
 		return scan.Observed{}, err
 	}
-	observed.Occupants, err = c.readOccupants(ctx, cl, cluster, observed)
+	observed.Occupants, observed.Unreachable, err = c.readOccupants(ctx, cl, cluster, observed)
 	if err != nil {
 		return scan.Observed{}, err
 	}
