@@ -26,6 +26,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -535,15 +536,11 @@ func (c *Cluster) send(ctx context.Context, to ceph.Target, cmd ceph.Command) (c
 	ctx, cancel := c.withDefaultTimeout(cmd).Bound(ctx)
 	defer cancel()
 
-	slotIndex := monSlot
-	if to == ceph.ToMgr {
-		slotIndex = mgrSlot
-	}
 	run := func(h handle) answer {
 		out, status, errno, err := h.command(to, wire, cmd.In)
 		return answer{ceph.Reply{Out: out, Status: status}, errno, err}
 	}
-	result, err := call(ctx, c, slotIndex, run, func(a answer) bool { return noAnswer(a.errno) })
+	result, err := call(ctx, c, slotFor(to), run, func(a answer) bool { return noAnswer(a.errno) })
 	switch {
 	case err != nil:
 		return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: err}
@@ -555,6 +552,18 @@ func (c *Cluster) send(ctx context.Context, to ceph.Target, cmd ceph.Command) (c
 		return result.reply, &ceph.Error{Prefix: cmd.Prefix, Errno: result.errno, Status: result.reply.Status}
 	}
 	return result.reply, nil
+}
+
+// slotFor returns the slot for a command. Commands to an OSD share the handle of the objects, so that a hung OSD blocks no
+// command to the mons.
+func slotFor(to ceph.Target) int {
+	switch {
+	case to == ceph.ToMgr:
+		return mgrSlot
+	case strings.HasPrefix(string(to), "osd."):
+		return objectSlot
+	}
+	return monSlot
 }
 
 // withDefaultTimeout applies the pool's timeout to a command that has none.
@@ -592,8 +601,8 @@ func call[T any](ctx context.Context, cluster *Cluster, slotIndex int, f func(ha
 	case result := <-done:
 		return result, nil
 	case <-ctx.Done():
-		// A call for an object hangs whenever that object's PG is inactive. Such calls do not count as abandoned,
-		// or one inactive pool would block the objects of all other pools.
+		// A call for an object hangs whenever that object's PG is inactive, as does a command to a hung OSD. Such calls do
+		// not count as abandoned, or one inactive pool would block the objects of all other pools.
 		if slotIndex != objectSlot && caller.leave() {
 			current.abandon(1)
 		}

@@ -413,6 +413,26 @@ func TestAnInactivePoolDoesNotBlockOthers(t *testing.T) {
 	})
 }
 
+func TestAHungOSDDoesNotBlockTheMons(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		block := make(chan struct{})
+		defer close(block)
+		fake := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
+		c := newPool(fake.dial).Cluster("ns", cfg)
+
+		for range maxAbandoned {
+			if _, err := c.Tell(t.Context(), "osd.0", ceph.Query("version")); !ceph.Unreachable(err) {
+				t.Fatalf("a command to the hung OSD returned %v, want it to be unreachable", err)
+			}
+		}
+
+		fake.next = nil
+		if _, err := c.Mon(t.Context(), ceph.Query("status")); err != nil {
+			t.Errorf("a command to the mons returned %v, want no error", err)
+		}
+	})
+}
+
 // Callers wait for the first maxFailures attempts. After that they fail quickly, while an attempt goes on in the background.
 func TestUnreachableClusterFailsFast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
