@@ -542,3 +542,17 @@ func TestPurgedByHand(t *testing.T) {
 		}),
 	)
 }
+
+// After a power cut, the OSDs can miss the map that begins a drain. The drain must still happen.
+func TestDrainWhoseMapIsLost(t *testing.T) {
+	playAll(t, map[string]story{
+		"replacement": {
+			cluster: threeHostsTwoDisks,
+			acts:    steps(step.loseOSDMaps(), step.requestReplacement(3), step.swapDisk(3), step.wantReplaced(3)),
+		},
+		"removal": {
+			cluster: threeHostsTwoDisks,
+			acts:    steps(step.loseOSDMaps(), step.requestRemoval(3), step.wantRemoved(3)),
+		},
+	})
+}

@@ -169,6 +169,14 @@ func (stepBuilder) setPGStatsFrozen(frozen bool) kittest.Act {
 	})
 }
 
+// loseOSDMaps keeps new OSD maps from the OSDs, until one of them is told to fetch the latest.
+func (stepBuilder) loseOSDMaps() kittest.Act {
+	return step.act("the OSDs miss new maps", func(_ context.Context, env *testEnv) error {
+		env.ceph.LoseOSDMaps()
+		return nil
+	})
+}
+
 // addPool adds a pool with data.
 func (stepBuilder) addPool(name string, args ...any) kittest.Act {
 	return step.act("add pool "+name, func(ctx context.Context, env *testEnv) error {

@@ -10,9 +10,13 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
+
+// catchUpTimeout is short because the OSD fetches the map even if nobody waits for its reply.
+const catchUpTimeout = 3 * time.Second
 
 // Client sends OSD commands through a Commander.
 type Client struct{ c ceph.Commander }
@@ -99,6 +103,16 @@ func (c Client) Metadata(ctx context.Context) ([]Metadata, error) {
 // MetadataOf reads the metadata of one OSD. ENOENT: it does not exist or has never booted.
 func (c Client) MetadataOf(ctx context.Context, id int) (Metadata, error) {
 	return ceph.MonJSON[Metadata](ctx, c.c, ceph.Query("osd metadata", "id", id))
+}
+
+// CatchUp makes a running OSD fetch the latest OSD map from the mons. Its heartbeats then pass that map on to the other OSDs.
+// The map itself does not change.
+//
+// A mon sends a new map to only one OSD. After a node has lost power, it can choose the dead session of an OSD that has
+// started again (MonSessionMap::get_random_osd_session). No OSD then acts on that map until the next one is published.
+func (c Client) CatchUp(ctx context.Context, id int) error {
+	_, err := c.c.Tell(ctx, ceph.OSDName(id), ceph.Query("get_latest_osdmap").WithTimeout(catchUpTimeout))
+	return err
 }
 
 // DF reads the usage of each OSD, from the mgr.

@@ -87,6 +87,8 @@ type Cluster struct {
 	pg    *pgmodel.Model
 	// frozenPGs is nil unless FreezePGStats has set it.
 	frozenPGs *pgReport
+	// osdsMissMaps is true from LoseOSDMaps until an OSD fetches the latest map.
+	osdsMissMaps bool
 
 	poolMax  int
 	profiles map[string]map[string]string

@@ -14,6 +14,10 @@ import (
 
 // syncPGs updates the PG model from the current maps.
 func (c *Cluster) syncPGs() {
+	if c.osdsMissMaps {
+		return
+	}
+
 	osds := map[int]pgmodel.OSD{}
 	for id, o := range c.osd.byID {
 		it := c.crush.items[id]
@@ -35,6 +39,14 @@ func (c *Cluster) syncPGs() {
 			Root: r.root, Class: r.class, Domain: r.domain, Objects: p.objects, Bytes: p.bytes})
 	}
 	c.pg.Sync(osds, pools)
+}
+
+// LoseOSDMaps keeps new OSD maps from the OSDs, until one of them is told to fetch the latest. A real mon loses a map if it
+// sends it to the dead session of an OSD whose node has lost power.
+func (c *Cluster) LoseOSDMaps() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.osdsMissMaps = true
 }
 
 // pgReport is what the OSDs have last told the mgr.
@@ -141,6 +153,13 @@ func (c *Cluster) destroyVerdict(id int) verdict {
 
 func pgCommands() map[string]*spec {
 	return map[string]*spec{
+		"get_latest_osdmap": {tell: "osd.", run: func(c *Cluster, _ args) reply {
+			if c.osdsMissMaps {
+				c.osdsMissMaps = false
+				c.syncPGs()
+			}
+			return reply{}
+		}},
 		"pg stat": entry(onMgr|pgs, "", func(c *Cluster, _ args) reply {
 			s := obj{"num_pg_by_state": c.countsJSON("name", "num"), "num_pgs": len(c.reportedPGs())}
 			total, used, _ := c.capacity()

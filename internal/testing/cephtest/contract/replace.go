@@ -112,6 +112,7 @@ func (s *suite) replace(t *testing.T) {
 	s.stopInPlace(t, id)
 
 	s.apply(t, 0, osd.Out(id))
+	succeeds(t, osd.New(s.c).CatchUp(t.Context(), ids[0]))
 	s.eventually(t, "the OSD is drained", func() bool { return len(safe().strings("safe_to_destroy")) == 1 })
 	// Ceph destroys an OSD that is down only while all PGs are clean.
 	s.eventually(t, "all PGs are clean after the drain", func() bool { return s.allClean(t) })

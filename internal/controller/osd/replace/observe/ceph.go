@@ -9,6 +9,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/budget"
@@ -221,14 +222,33 @@ func (s *facts) readDrain(ctx context.Context, snapshot *view.View) {
 		s.NoRoom = snapshot.Overfilled(ctx, s.Remaining())
 	}
 
-	// The PG states are needed only to detect a stalled drain, or that Ceph needs an OSD which is already stopped.
-	overdue := s.Saved.Drain != nil && snapshot.Now.Sub(s.Saved.Drain.Since) > stuckAfter
-	if !overdue && s.Replicas > 0 {
+	// Without the PG states, the drain simply goes on.
+	stat, err := pg.New(snapshot.Cluster.Ceph).Stat(ctx)
+	if err != nil {
 		return
 	}
-	if stat, err := pg.New(snapshot.Cluster.Ceph).Stat(ctx); err == nil {
-		s.DrainStalled = overdue && s.stalled(stat)
-		s.LacksData = stat.LacksData()
+
+	// If no data moves, the OSDs may have missed the map that began the drain. They get it long before the drain is overdue.
+	if view.Settled(stat) {
+		shareOSDMap(ctx, snapshot)
+	}
+
+	overdue := s.Saved.Drain != nil && snapshot.Now.Sub(s.Saved.Drain.Since) > stuckAfter
+	s.DrainStalled = overdue && s.stalled(stat)
+	s.LacksData = stat.LacksData()
+}
+
+// shareOSDMap has one OSD fetch the latest OSD map for all. That OSD is in, so it is not the one whose disk may be failing.
+func shareOSDMap(ctx context.Context, snapshot *view.View) {
+	osds := snapshot.OSDMap.OSDs
+	serving := slices.IndexFunc(osds, func(osd cephosd.OSD) bool { return bool(osd.Up && osd.In) })
+	if serving < 0 {
+		return
+	}
+
+	// A failure must not hold up the drain, which almost never needs this help. The next poll tries again.
+	if err := cephosd.New(snapshot.Cluster.Ceph).CatchUp(ctx, osds[serving].ID); err != nil {
+		log.FromContext(ctx).V(1).Info("cannot make an OSD fetch the latest OSD map", "osd", osds[serving].ID, "error", err)
 	}
 }
 
