@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -300,6 +301,24 @@ func TestNewClusterIsNotReadyYet(t *testing.T) {
 	})
 
 	w.statusMatchesButNot("^CephCluster rook-ceph/rook-ceph is not ready yet.\n\nCause: new OSDs: .*preparing n1", "problem")
+}
+
+// A cause whose message says how long it has lasted keeps its effects, although time passes during the diagnosis.
+func TestEffectsSurviveATickingClock(t *testing.T) {
+	w := newShop(t)
+	w.sim.Kill("n3")
+	w.settle()
+	w.settle()
+
+	now := w.run.Start
+	lostAt := metav1.NewTime(now.Add(-time.Minute))
+	w.editStatus(func(s *cephv1.ClusterStatus) { s.LostNodes[0].Since = lostAt })
+	w.plugin.Now = func() time.Time {
+		now = now.Add(time.Second)
+		return now
+	}
+
+	w.contains(w.answerAbout("cluster"), "Cause: Node n3: Lost for", "mon c is not in quorum", "osd.4, osd.5: down")
 }
 
 // The output of status in the README and in the quickstart must be that of the golden files.

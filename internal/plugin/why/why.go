@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -42,6 +43,8 @@ type inquiry struct {
 	ctx context.Context
 	*plugin.Plugin
 	target plugin.Target
+	// started is when the run began.
+	started time.Time
 	// cache holds the results of memoized, so that subjects which share a dependency read it only once.
 	cache map[string]any
 	// closers end the connections to the operator.
@@ -49,8 +52,12 @@ type inquiry struct {
 }
 
 func newInquiry(ctx context.Context, p *plugin.Plugin, target plugin.Target) *inquiry {
-	return &inquiry{ctx: ctx, Plugin: p, target: target, cache: map[string]any{}}
+	return &inquiry{ctx: ctx, Plugin: p, target: target, started: p.Now(), cache: map[string]any{}}
 }
+
+// Now hides the plugin's clock, so that the whole inquiry sees one time. Findings are merged by their messages, and a
+// message may say how long something has lasted.
+func (q *inquiry) Now() time.Time { return q.started }
 
 // end closes the connections to the operator.
 func (q *inquiry) end() {
