@@ -2,6 +2,7 @@ package observe
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -240,15 +241,21 @@ func (s *facts) readDrain(ctx context.Context, snapshot *view.View) {
 
 // shareOSDMap has one OSD fetch the latest OSD map for all. That OSD is in, so it is not the one whose disk may be failing.
 func shareOSDMap(ctx context.Context, snapshot *view.View) {
-	osds := snapshot.OSDMap.OSDs
-	serving := slices.IndexFunc(osds, func(osd cephosd.OSD) bool { return bool(osd.Up && osd.In) })
-	if serving < 0 {
+	var serving []int
+	for _, osd := range snapshot.OSDMap.OSDs {
+		if osd.Up && osd.In {
+			serving = append(serving, osd.ID)
+		}
+	}
+	if len(serving) == 0 {
 		return
 	}
 
-	// A failure must not hold up the drain, which almost never needs this help. The next poll tries again.
-	if err := cephosd.New(snapshot.Cluster.Ceph).CatchUp(ctx, osds[serving].ID); err != nil {
-		log.FromContext(ctx).V(1).Info("cannot make an OSD fetch the latest OSD map", "osd", osds[serving].ID, "error", err)
+	// An OSD can be hung although it is up, so the choice changes from poll to poll. A failure must not hold up the drain,
+	// which almost never needs this help.
+	id := serving[rand.IntN(len(serving))]
+	if err := cephosd.New(snapshot.Cluster.Ceph).CatchUp(ctx, id); err != nil {
+		log.FromContext(ctx).V(1).Info("cannot make an OSD fetch the latest OSD map", "osd", id, "error", err)
 	}
 }
 
