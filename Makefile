@@ -15,7 +15,7 @@ BUILD_FLAGS := -trimpath -gcflags=all=-dwarf=false
 export GOFLAGS := $(filter-out $(BUILD_FLAGS),$(shell go env GOFLAGS)) $(BUILD_FLAGS)
 
 # Tools are cached by the files that pin their versions.
-TOOLS_KEY := $(shell sha256sum tools/go.mod tools/go.sum hack/golangci-lint | sha256sum | cut -c1-16)
+TOOLS_KEY := $(shell sha256sum tools/go.mod tools/go.sum | sha256sum | cut -c1-16)
 TOOLS     := $(CACHE)/castellan-tools/$(TOOLS_KEY)
 LAB       := $(ROOT)/bin/castellan-lab
 
@@ -185,7 +185,7 @@ docs: ## build the documentation into site/ and check its links (needs micromamb
 tools: $(TOOLS)/golangci-lint $(TOOLS)/controller-gen $(TOOLS)/crd-ref-docs $(TOOLS)/gotestsum ## install the pinned tools into the cache
 
 $(TOOLS)/golangci-lint:
-	hack/golangci-lint $@
+	cd tools && go build -ldflags '-s -w' -o $@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 $(TOOLS)/controller-gen:
 	cd tools && go build -o $@ sigs.k8s.io/controller-tools/cmd/controller-gen
 $(TOOLS)/gotestsum:
@@ -219,7 +219,7 @@ lint: packages $(TOOLS)/golangci-lint ## golangci-lint, including go vet, on all
 VULNDB ?= https://vuln.go.dev
 .PHONY: govulncheck
 govulncheck: ## fail if the released programs call code with a known vulnerability (VULNDB=file:///DIR for a local copy)
-	go run golang.org/x/vuln/cmd/govulncheck@v1.8.0 -db $(VULNDB) ./cmd/...
+	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -db $(VULNDB) ./cmd/...
 
 assets: packages $(if $(KUBEBUILDER_ASSETS),,$(LAB)) ## install etcd and kube-apiserver for envtest, unless KUBEBUILDER_ASSETS is set (needs micromamba)
 	@test -x "$(ASSETS)/kube-apiserver" || { echo "no kube-apiserver for envtest: check KUBEBUILDER_ASSETS"; exit 1; }

@@ -5,7 +5,7 @@
 #
 # With --target node it builds the small image that all other pods copy castellan-node from.
 ARG CEPH_IMAGE=quay.io/ceph/ceph:v20.2.5
-ARG GO_IMAGE=docker.io/library/golang:1.26-bookworm
+ARG GO_IMAGE=docker.io/library/golang:1.27-bookworm
 
 # Cross-compiling is much faster than compiling under emulation.
 FROM --platform=${BUILDPLATFORM} ${GO_IMAGE} AS build

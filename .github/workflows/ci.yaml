@@ -15,8 +15,8 @@ jobs:
     with: {name: ci, command: .ci/run, minutes: 90, save-cache: true}
   govulncheck:
     runs-on: ubuntu-24.04
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm
     steps:
-      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: {persist-credentials: false}
       - run: make packages govulncheck

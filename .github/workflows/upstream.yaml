@@ -12,16 +12,16 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: {fetch-depth: 0, persist-credentials: false}
-      - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
-        with: {go-version: "1.26", check-latest: true, cache: false}
-      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with: {go-version: "1.27", check-latest: true, cache: false}
+      - uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3.2.1
         with: {micromamba-version: 2.9.0-0, init-shell: none}
       - run: sudo hack/packages buildah crun jq
       - run: |
           make release ARCHES=amd64 VERSION="v$(sed -n 's/^version: //p' deploy/charts/rook-ceph/Chart.yaml)-test"
-      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with: {name: dist, path: dist, compression-level: 0, retention-days: 7, if-no-files-found: error}
   verify:
     needs: release
@@ -35,11 +35,11 @@ jobs:
       IMAGE: localhost/castellan:dev
       CLUSTER_VALUES: ceph-version.yaml
     steps:
-      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: {persist-credentials: false}
-      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
         with: {name: dist, path: dist}
-      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+      - uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3.2.1
         with: {micromamba-version: 2.9.0-0, init-shell: none}
       # The next action fails without this directory, which some images of the runner lack.
       - run: sudo mkdir -p /etc/cni/net.d
@@ -77,7 +77,7 @@ jobs:
       - if: failure()
         run: kubectl castellan -n rook-ceph support-bundle support-bundle.tar.gz
       - if: failure()
-        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: support-bundle-${{ matrix.ceph }}-${{ github.run_attempt }}
           path: support-bundle.tar.gz

@@ -55,7 +55,7 @@ func TestMayWipe(t *testing.T) {
 
 func TestSurvivorsAreReported(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for name, content := range map[string]string{"go.mod": "module disk\n\ngo 1.26\n", "disk.go": subject, "disk_test.go": subjectTest} {
+	for name, content := range map[string]string{"go.mod": "module disk\n\ngo 1.27\n", "disk.go": subject, "disk_test.go": subjectTest} {
 		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}

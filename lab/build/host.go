@@ -138,7 +138,7 @@ func goCommand() string {
 // checkGo verifies that Go meets the version requirement of each module to compile.
 func checkGo(ctx context.Context, source string, missing []*part) error {
 	if _, err := exec.LookPath(goCommand()); err != nil {
-		return errors.New("go was not found: install Go 1.26 or newer (https://go.dev/dl) and put it into the PATH")
+		return errors.New("go was not found: install Go 1.27 or newer (https://go.dev/dl) and put it into the PATH")
 	}
 	for _, p := range missing {
 		dir := filepath.Join(source, "modules", p.name)
@@ -147,7 +147,7 @@ func checkGo(ctx context.Context, source string, missing []*part) error {
 		}
 		_, err := command.Output(ctx, command.Cmd{Args: []string{goCommand(), "list", "-m"}, Dir: dir, Env: []string{"GOWORK=off", "GOFLAGS=-mod=readonly"}})
 		if err != nil {
-			return fmt.Errorf("this Go cannot build %s (Go 1.26 or newer is needed): %w", p.name, err)
+			return fmt.Errorf("this Go cannot build %s: %w", p.name, err)
 		}
 	}
 	return nil

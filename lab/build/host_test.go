@@ -112,7 +112,7 @@ func TestNoGo(t *testing.T) {
 
 func TestGoTooOld(t *testing.T) {
 	// Go's output with GOTOOLCHAIN=local.
-	fakePath(t, map[string]string{"go": `echo "go: go.mod requires go >= 1.26.8 (running go 1.19.8; GOTOOLCHAIN=local)" >&2; exit 1`})
+	fakePath(t, map[string]string{"go": `echo "go: go.mod requires go >= 1.27.0 (running go 1.19.8; GOTOOLCHAIN=local)" >&2; exit 1`})
 	err := checkGo(t.Context(), source(t), []*part{{name: partSidecars, lane: compiler}})
 	if err == nil || !strings.Contains(err.Error(), "this Go cannot build sidecars") || !strings.Contains(err.Error(), "running go 1.19.8") {
 		t.Errorf("with an old go: %v", err)

@@ -101,7 +101,7 @@ func (m goModule) part(name, title string) (*part, error) {
 }
 
 // runcPart compiles runc, because no packaged build is suitable. Those of conda-forge and Debian 13 need a newer libseccomp or
-// glibc than Debian 12 has. Debian 12's own is compiled with Go 1.19.8, and raises each container's limit of open files. That
+// glibc than Debian 12 has. Debian 12's own is compiled with a Go so old that it raises each container's limit of open files. That
 // would hide a daemon that is left with the limit of a real node.
 func runcPart(src string) (*part, error) {
 	p, err := goModule{

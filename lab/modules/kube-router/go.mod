@@ -1,6 +1,6 @@
 module github.com/castellan-storage/castellan/lab/modules/kube-router
 
-go 1.26.8
+go 1.27.0
 
 require (
 	github.com/cloudnativelabs/kube-router/v2 v2.1.0

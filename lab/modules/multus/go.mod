@@ -1,6 +1,6 @@
 module github.com/castellan-storage/castellan/lab/modules/multus
 
-go 1.26.8
+go 1.27.0
 
 tool (
 	github.com/containernetworking/plugins/plugins/main/macvlan
