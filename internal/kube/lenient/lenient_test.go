@@ -188,6 +188,31 @@ func TestList(t *testing.T) {
 	}
 }
 
+// The objects end at every position of the transport's buffer, and the deepest is at the decoder's limit.
+func TestListKeepsTheNeighborsOfADeepObject(t *testing.T) {
+	const depth = 10000 - 2 // encoding/json's limit, less the object and its spec
+	deepest := `{"spec":{"quotas":` + strings.Repeat("[", depth) + strings.Repeat("]", depth) + "}," + manifest(user)[1:]
+	items := []string{deepest}
+	for n := range 300 {
+		items = append(items, manifest(user+`, spec: {displayName: '`+strings.Repeat(`]}\"[`, n)+`'}`))
+	}
+	reply := "{\n \"items\" : [\n" + strings.Join(append(items, deepest), " ,\r\n\t") + `], "metadata": {"continue": "next"}}`
+
+	raw, err := io.ReadAll(get(t, "cephobjectstoreusers", strings.NewReader(reply)))
+	var list cephv1.CephObjectStoreUserList
+	if err != nil || json.Unmarshal(raw, &list) != nil || len(list.Items) != 302 || list.Continue != "next" {
+		t.Fatalf("got %.200s, %v, want a list with 302 items and the continue token", raw, err)
+	}
+	if !kube.Unreadable(&list.Items[0]) || !kube.Unreadable(&list.Items[301]) {
+		t.Error("the deep objects are readable, want them marked")
+	}
+	for n, item := range list.Items[1:301] {
+		if want := strings.Repeat(`]}\"[`, n); item.Spec.DisplayName != want || kube.Unreadable(&item) {
+			t.Fatalf("item %d has the name %q, want it readable and %q", n, item.Spec.DisplayName, want)
+		}
+	}
+}
+
 func TestWatchDeliversEachEventAtOnce(t *testing.T) {
 	response, server := io.Pipe()
 	defer func() { _ = server.Close() }()

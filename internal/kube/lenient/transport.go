@@ -7,11 +7,10 @@
 package lenient
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
-	"io"
 	"net/http"
 	"reflect"
 	"regexp"
@@ -112,7 +111,7 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 
 	isCollection := match[2] == ""
-	repaired := &body{Closer: resp.Body, repair: t.decoder.Repair, in: json.NewDecoder(resp.Body)}
+	repaired := &body{Closer: resp.Body, repair: t.decoder.Repair, in: lookahead{Reader: bufio.NewReader(resp.Body)}}
 	if req.Context().Value(asStoredKey{}) != nil {
 		repaired.repair = t.decoder.repairIfOversized
 	} else if t.onlyAsStored {
@@ -123,7 +122,7 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	case req.URL.Query().Get("watch") == "true":
 		repaired.next = repaired.copyEvent
 	case req.Method == http.MethodGet && isCollection:
-		repaired.next = repaired.copyList
+		repaired.next = repaired.copyEnvelope
 	default:
 		repaired.next = repaired.copyValue
 	}
@@ -132,95 +131,4 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp.ContentLength = -1
 	resp.Header.Del("Content-Length")
 	return resp, nil
-}
-
-// body rewrites a response one object at a time, so that the oversized ones are never in memory together.
-type body struct {
-	io.Closer
-	// repair is applied to each object.
-	repair func([]byte) []byte
-	// in reads the original response, and out holds the rewritten bytes that Read has not returned yet.
-	in  *json.Decoder
-	out bytes.Buffer
-	// next copies the next part of in to out: a watch event, a list or an object. It returns io.EOF at the end of the response.
-	next func() error
-	// err is the error of next, which every later Read returns.
-	err error
-}
-
-// Read implements io.Reader.
-func (b *body) Read(p []byte) (int, error) {
-	if b.out.Len() == 0 && b.err == nil {
-		b.err = b.next()
-		if b.err != nil {
-			b.out.Reset()
-		}
-	}
-	if b.err != nil {
-		return 0, b.err
-	}
-	return b.out.Read(p)
-}
-
-// copyValue copies the next JSON value, and repairs it.
-func (b *body) copyValue() error {
-	var raw json.RawMessage
-	if err := b.in.Decode(&raw); err != nil {
-		return err
-	}
-	b.out.Write(b.repair(raw))
-	return nil
-}
-
-// copyEvent copies one watch event member by member, as copyList does. The event's object may be nested as deeply as
-// a decoder allows, so decoding the whole event could exceed that limit.
-func (b *body) copyEvent() error {
-	err := b.copyList()
-	b.out.WriteByte('\n')
-	return err
-}
-
-// copyList copies a JSON object member by member, and the member "items" item by item. It repairs each of these values.
-func (b *body) copyList() error {
-	return b.copyMembers('{', '}', func() error {
-		key, err := b.in.Token()
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(&b.out, "%q:", key)
-		if key == "items" {
-			return b.copyMembers('[', ']', b.copyValue)
-		}
-		return b.copyValue() // Repair leaves other values alone
-	})
-}
-
-// copyMembers copies a JSON object or array, and calls member for each of its members.
-func (b *body) copyMembers(opening, closing byte, member func() error) error {
-	first, err := b.in.Token()
-	if err != nil {
-		return err
-	}
-	if first == nil {
-		b.out.WriteString("null")
-		return nil
-	}
-
-	b.out.WriteByte(opening)
-	for n := 0; err == nil && b.in.More(); n++ {
-		if n > 0 {
-			b.out.WriteByte(',')
-		}
-		err = member()
-	}
-
-	if err == nil {
-		_, err = b.in.Token()
-	}
-	// A response that ends inside a list must fail, or the missing objects would look deleted.
-	if err == io.EOF { //nolint:errorlint // only the bare value ends a Read without an error
-		return io.ErrUnexpectedEOF
-	}
-	b.out.WriteByte(closing)
-	return err
 }
