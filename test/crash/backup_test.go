@@ -27,7 +27,7 @@ import (
 const outsideHost = "s3.example.com"
 
 // backupKey returns the key pair with which all backups are encrypted.
-var backupKey = sync.OnceValues(age.GenerateX25519Identity)
+var backupKey = sync.OnceValues(age.GenerateHybridIdentity)
 
 // outsideS3 holds the objects of an S3 service outside the cluster by their URL, and passes other requests on.
 type outsideS3 struct {

@@ -66,7 +66,7 @@ const applications = `{apiVersion: v1, kind: Namespace, metadata: {name: app, la
 type backedUp struct {
 	*fixture
 	plugin       *plugin.Plugin
-	key          *age.X25519Identity
+	key          *age.HybridIdentity
 	dir, keyFile string
 }
 
@@ -81,7 +81,7 @@ func newBackedUp(t *testing.T) backedUp {
 
 	f.patch(&corev1.Pod{ObjectMeta: meta("operator")}, `status: {phase: Running}`)
 	server := remote.Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return f.ceph, nil }}
-	b := backedUp{fixture: f, key: must(age.GenerateX25519Identity()), dir: t.TempDir(), keyFile: filepath.Join(t.TempDir(), "key")}
+	b := backedUp{fixture: f, key: must(age.GenerateHybridIdentity()), dir: t.TempDir(), keyFile: filepath.Join(t.TempDir(), "key")}
 	b.plugin = &plugin.Plugin{Client: f.Client, Now: time.Now, OperatorNamespace: ns,
 		Exec: func(ctx context.Context, _ *corev1.Pod, _ string, _ []string, s plugin.Streams) error {
 			server.Serve(ctx, s.In, s.Out)

@@ -107,7 +107,4 @@ func (k *kmipStore) Put(ctx context.Context, name, key string) error {
 
 func (k *kmipStore) Validity(context.Context) kms.Validity { return k.certificate }
 
-func (k *kmipStore) Close(context.Context) {
-	defer func() { _ = recover() }() // after a failed reconnect, kmip-go v0.3.3 closes a nil connection
-	_ = k.client.Close()
-}
+func (k *kmipStore) Close(context.Context) { _ = k.client.Close() }

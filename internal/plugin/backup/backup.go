@@ -48,9 +48,9 @@ func Open(file, keyFile string) (*backup.Archive, error) {
 
 // Write writes a backup to a new file, encrypted for each of the public keys.
 func Write(ctx context.Context, p *plugin.Plugin, target plugin.Target, file string, publicKeys []string) (plugin.Outcome, error) {
-	recipients, err := agecrypt.ParseRecipients(strings.NewReader(strings.Join(publicKeys, "\n")))
+	recipients, err := backup.ParseRecipients(strings.Join(publicKeys, "\n"))
 	if err != nil {
-		return plugin.Outcome{}, errors.New("--recipient must be a public key (age1...): create one with age-keygen -o KEYFILE")
+		return plugin.Outcome{}, fmt.Errorf("--recipient %w", err)
 	}
 
 	// If the cluster were lost and created again, the same command would overwrite the only backup with one of the empty cluster.

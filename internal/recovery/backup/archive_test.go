@@ -31,9 +31,9 @@ func sample() *Archive {
 	}
 }
 
-func newKey(t *testing.T) *age.X25519Identity {
+func newKey(t *testing.T) *age.HybridIdentity {
 	t.Helper()
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +137,7 @@ func TestOutdated(t *testing.T) {
 }
 
 func TestNoBackupIsTooLargeToRead(t *testing.T) {
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"filippo.io/age"
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/objectstore"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
 
 // target holds the settings in the Secret that spec.backup.secretName names.
@@ -64,8 +64,8 @@ func parseTarget(secret *corev1.Secret) (parsed target, err error) {
 		return target{}, errors.New("must have an interval of at least a minute, such as 6h")
 	}
 
-	if _, err := age.ParseRecipients(strings.NewReader(parsed.Recipients)); err != nil {
-		return target{}, errors.New("must have only public keys (age1...) in recipients, one on each line")
+	if _, err := backup.ParseRecipients(parsed.Recipients); err != nil {
+		return target{}, fmt.Errorf("must have only public keys in recipients, and each line %w", err)
 	}
 	if parsed.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(parsed.CA)) {
 		return target{}, errors.New("has no PEM certificate in ca.crt")

@@ -15,7 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"filippo.io/age"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -87,7 +86,7 @@ func stableCause(err error) error {
 
 // collect gathers a backup from Kubernetes and Ceph, and returns it as an encrypted file.
 func (c *Controller) collect(ctx context.Context, cl *cephv1.CephCluster, t target) ([]byte, error) {
-	recipients, err := age.ParseRecipients(strings.NewReader(t.Recipients))
+	recipients, err := backup.ParseRecipients(t.Recipients)
 	if err != nil {
 		return nil, err
 	}
