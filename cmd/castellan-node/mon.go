@@ -133,8 +133,8 @@ func rebuildStore(ctx context.Context, runner run.Runner, id, dir, joinedFile st
 		return false, nil
 	}
 
-	store := monstore.Mon{Dir: dir, Runner: runner}
-	store.Stamp = time.Now().UnixMilli()
+	store := monstore.Mon{Dir: dir, Runner: runner,
+		Stamp: time.Now().UnixMilli()}
 	backup, err := store.Recreate(ctx, command)
 	if err != nil {
 		return false, fmt.Errorf("recreating the store of mon %s: %w", id, err)

@@ -10,7 +10,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -52,7 +51,7 @@ func TestUseAllDevicesLeavesPersistentVolumesAlone(t *testing.T) {
 	}
 
 	// Render the Job for node n1. Its request must not contain the attachments' secrets.
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}}
+	node := &corev1.Node{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}
 	cl := &cephv1.CephCluster{}
 	observed := scan.Observed{HasBootstrapKey: true, Volumes: map[string][]wire.PersistentVolume{}}
 	observed.Resolved.Nodes = []selection.Node{{Name: "n1", Host: "n1", Index: -1, Selection: wire.Selection{UseAll: true}}}

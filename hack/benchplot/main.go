@@ -62,17 +62,18 @@ func parse(text string) ([]result, error) {
 }
 
 func table(results []result) string {
-	out := "| OSDs | Nodes | Live heap | Peak RSS | CPU to create | CPU to restart |\n|---|---|---|---|---|---|\n"
+	var out strings.Builder
+	out.WriteString("| OSDs | Nodes | Live heap | Peak RSS | CPU to create | CPU to restart |\n|---|---|---|---|---|---|\n")
 	var peak, heap float64
 	cpu := map[string]float64{}
 	for i, r := range results {
 		peak, heap, cpu[r.step] = max(peak, r.peak), max(heap, r.heap), r.cpu
 		if i+1 == len(results) || results[i+1].osds != r.osds {
-			out += fmt.Sprintf("| %d | %d | %.0f MiB | %.0f MiB | %.1f s | %.1f s |\n", r.osds, r.nodes, heap, peak, cpu["create"], cpu["restart"])
+			out.WriteString(fmt.Sprintf("| %d | %d | %.0f MiB | %.0f MiB | %.1f s | %.1f s |\n", r.osds, r.nodes, heap, peak, cpu["create"], cpu["restart"]))
 			peak, heap, cpu = 0, 0, map[string]float64{}
 		}
 	}
-	return out
+	return out.String()
 }
 
 // The size of a panel's axes, and the space around them.
@@ -112,15 +113,15 @@ func panel(svg *strings.Builder, left int, title string, results []result, steps
 		fmt.Fprintf(svg, `<text x="%d" y="%d" text-anchor="middle">%.6g</text>`+"\n", i*width/ticks, height+16, float64(i)*dx)
 	}
 	for i, step := range steps {
-		var points string
+		var points strings.Builder
 		for _, r := range results {
 			if r.step == step {
 				x, y := float64(r.osds)/(ticks*dx)*width, height-value(r)/(ticks*dy)*height
-				points += fmt.Sprintf("%.1f,%.1f ", x, y)
+				points.WriteString(fmt.Sprintf("%.1f,%.1f ", x, y))
 				fmt.Fprintf(svg, `<circle cx="%.1f" cy="%.1f" r="2.5" fill="%s"/>`, x, y, color(i))
 			}
 		}
-		fmt.Fprintf(svg, `<polyline points="%s" fill="none" stroke="%s"/>`+"\n", points, color(i))
+		fmt.Fprintf(svg, `<polyline points="%s" fill="none" stroke="%s"/>`+"\n", points.String(), color(i))
 	}
 	svg.WriteString("</g>\n")
 }

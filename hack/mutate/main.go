@@ -60,11 +60,12 @@ func run(ctx context.Context, out io.Writer, scope string, packages []string) er
 		}
 		n := guards - len(survivors)
 		total, killed = total+guards, killed+n
-		report := score(dir, n, guards)
+		var report strings.Builder
+		report.WriteString(score(dir, n, guards))
 		for _, g := range survivors {
-			report += fmt.Sprintf("    %s\n", g)
+			report.WriteString(fmt.Sprintf("    %s\n", g))
 		}
-		if _, err := io.WriteString(out, report); err != nil {
+		if _, err := io.WriteString(out, report.String()); err != nil {
 			return err
 		}
 		if 100*n < required*guards {

@@ -106,7 +106,7 @@ func (f feature) judge(recorded map[string]result, candidate time.Time) (verdict
 	var passes []result
 	var labs []string
 	var skipped bool
-	for _, name := range strings.Fields(f.Tests) {
+	for name := range strings.FieldsSeq(f.Tests) {
 		dir, function := path.Split(name)
 		dir = cmp.Or(dir, "lab/e2e/")
 		needsLab, err := find(dir, function)

@@ -723,7 +723,7 @@ func TestMonEvictions(t *testing.T) {
 	} {
 		w := newWorld(t)
 		inQuorum := map[string]bool{}
-		for _, letter := range strings.Split(c.quorum, "") {
+		for letter := range strings.SplitSeq(c.quorum, "") {
 			inQuorum[strings.ToLower(letter)] = letter == strings.ToLower(letter)
 		}
 		if c.before != nil {

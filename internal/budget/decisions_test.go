@@ -129,14 +129,14 @@ func (f *facts) kubernetes() client.Reader {
 
 	if data, _ := json.Marshal(grants); len(grants) > 0 || f.Ledger != "" {
 		objects = append(objects, &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: Ledger},
-			Data:       map[string]string{ledgerKey: cmp.Or(f.Ledger, string(data))},
+			Name: Ledger,
+			Data: map[string]string{ledgerKey: cmp.Or(f.Ledger, string(data))},
 		})
 	}
 	for _, name := range f.Cordoned {
 		objects = append(objects, &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}},
-			Spec:       corev1.NodeSpec{Unschedulable: true},
+			Name: name, Labels: map[string]string{corev1.LabelHostname: name},
+			Spec: corev1.NodeSpec{Unschedulable: true},
 		})
 	}
 	return f.Reader(objects...)

@@ -49,7 +49,7 @@ func worldOf(t *testing.T, size layout) *world {
 	w := &world{t: t, api: store.Client(), ceph: cephtest.Healthy(t, hosts, perHost)}
 	w.ok(err)
 
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "c", UID: "c"}}
+	cl := &cephv1.CephCluster{Namespace: ns, Name: "c", UID: "c"}
 	cl.Spec.DisruptionManagement.ManagePodBudgets = true
 	w.Budget = Budget{Cluster: cl, Cache: w.api, Live: w.api, Ceph: w.ceph, Now: kittest.Epoch()}
 
@@ -58,7 +58,7 @@ func worldOf(t *testing.T, size layout) *world {
 	}
 	for id := range hosts * perHost {
 		host := fmt.Sprint("n", id/perHost)
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: host, Labels: map[string]string{corev1.LabelHostname: host}}}
+		node := &corev1.Node{Name: host, Labels: map[string]string{corev1.LabelHostname: host}}
 		w.ok(client.IgnoreAlreadyExists(w.api.Create(t.Context(), node)))
 		w.deploy(ceph.OSDName(id), host)
 	}
@@ -92,7 +92,7 @@ func (w *world) command(prefix string, args ...any) {
 // deploy creates the ready Deployment of a daemon.
 func (w *world) deploy(name, host string) {
 	kind, id, _ := strings.Cut(name, ".")
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: deploymentOf(name)}}
+	d := &appsv1.Deployment{Namespace: ns, Name: deploymentOf(name)}
 	d.Labels = map[string]string{"app": deploymentPrefix + kind, "rook_cluster": ns, names.OSDIDLabel: id, monLabel: id}
 	d.Spec.Template.Labels = d.Labels
 	d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: host}

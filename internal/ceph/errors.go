@@ -88,8 +88,7 @@ func (e *DecodeError) Unwrap() error { return e.Err }
 
 // Errno returns the errno of Ceph's reply, or 0 if err did not come from Ceph.
 func Errno(err error) syscall.Errno {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Errno
 	}
 	return 0

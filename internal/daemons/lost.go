@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -141,7 +140,7 @@ func (lost LostPods) Plan() (plan kit.Plan) {
 		if entry.node != nil {
 			plan.IfUnchanged = append(plan.IfUnchanged, entry.node)
 		}
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: entry.pod.Namespace, Name: entry.pod.Name, UID: entry.pod.UID}}
+		pod := &corev1.Pod{Namespace: entry.pod.Namespace, Name: entry.pod.Name, UID: entry.pod.UID}
 		plan.Do = append(plan.Do, kit.WithEvent{
 			Then:  kit.Delete{Object: pod, GraceSeconds: new(int64(0)), IgnoreSkipLabel: true},
 			Event: kit.Event{Warning: true, Reason: ReasonNodeLost, Message: "deleting " + what},

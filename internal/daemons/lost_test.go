@@ -51,8 +51,8 @@ func TestPodOnDeadNodeIsForceDeleted(t *testing.T) {
 		"the node has come back":   {nodeReady: corev1.ConditionUnknown, nodeReadyLater: corev1.ConditionTrue, terminatingFor: time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
-			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: "p"}, Spec: corev1.PodSpec{NodeName: node.Name}}
+			node := &corev1.Node{Name: "n1"}
+			pod := &corev1.Pod{Namespace: childtest.Namespace, Name: "p", Spec: corev1.PodSpec{NodeName: node.Name}}
 			var fixture *childtest.Fixture
 			setNodeReady := func(ready corev1.ConditionStatus) {
 				node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}
@@ -79,7 +79,7 @@ func TestPodOnDeadNodeIsForceDeleted(t *testing.T) {
 			}
 
 			// Creating a resource makes the controller reconcile.
-			fixture.Play(t, childtest.Create(&cephv1.CephNFS{ObjectMeta: metav1.ObjectMeta{Name: "my"}}))
+			fixture.Play(t, childtest.Create(&cephv1.CephNFS{Name: "my"}))
 
 			err := fixture.Client.Get(t.Context(), client.ObjectKeyFromObject(pod), &corev1.Pod{})
 			check(t, client.IgnoreNotFound(err))
@@ -102,13 +102,13 @@ func TestPodWithAnExclusiveVolumeStays(t *testing.T) {
 	for mode, stays := range map[corev1.PersistentVolumeAccessMode]bool{
 		corev1.ReadWriteOnce: true, corev1.ReadWriteOncePod: true, corev1.ReadWriteMany: false, corev1.ReadOnlyMany: false,
 	} {
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+		node := &corev1.Node{Name: "n1"}
 		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
-		pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "data"}}
+		pvc := &corev1.PersistentVolumeClaim{Namespace: "ns", Name: "data"}
 		pvc.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{mode}
-		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p"}}
+		pod := corev1.Pod{Namespace: "ns", Name: "p"}
 		pod.Spec.NodeName = node.Name
-		pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: pvc.Name}}}}
+		pod.Spec.Volumes = []corev1.Volume{{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: pvc.Name}}}
 		store, err := kittest.NewStore(scheme.Scheme, node, pvc, pod.DeepCopy())
 		check(t, err)
 

@@ -49,12 +49,11 @@ type resolvedOwner struct {
 
 // anchorConfigMap builds the anchor of the resource with the given kind and name.
 func anchorConfigMap(namespace, kind, name string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+	return &corev1.ConfigMap{
 		Namespace: namespace, Name: names.Anchor(kind, name), Labels: map[string]string{names.AnchorLabel: kind},
 		Annotations: map[string]string{
 			"kubernetes.io/description": "Keeps the objects of " + kind + " " + name + " until its deletion is complete. Do not delete.",
-		},
-	}}
+		}}
 }
 
 // mainOwnerIndex returns the index of the controller reference, or else of the first. refs must not be empty.

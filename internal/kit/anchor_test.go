@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -40,7 +39,7 @@ func (b *testBench) objects(kind string) (names []string) {
 func TestAnchorKeepsObjectsUntilTeardown(t *testing.T) {
 	for _, policy := range []client.PropagationPolicy{"Foreground", "Background", "Orphan"} {
 		t.Run(string(policy), func(t *testing.T) {
-			dependent := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "user", Annotations: map[string]string{needsKeep: "a"}}}
+			dependent := &corev1.ConfigMap{Namespace: "ns", Name: "user", Annotations: map[string]string{needsKeep: "a"}}
 			opt := anchored()
 			opt.PlanWhileBlocked = true
 			opt.Anchors.Existing = []kit.Object{&corev1.Service{}}
@@ -129,10 +128,10 @@ func (r deletedAfter) Get(ctx context.Context, key client.ObjectKey, obj client.
 // later workload may be created. The workloads that must not be created have "late" in their names.
 func TestTheCacheDoesNotOverruleARefusedStart(t *testing.T) {
 	deployment := func(name string) kit.Action {
-		return kit.Create{Object: &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}}
+		return kit.Create{Object: &appsv1.Deployment{Namespace: "ns", Name: name}}
 	}
 
-	other := kit.Create{Object: &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "late-other"}}}
+	other := kit.Create{Object: &appsv1.DaemonSet{Namespace: "ns", Name: "late-other"}}
 
 	for name, c := range map[string]struct {
 		readsBeforeDeletion int

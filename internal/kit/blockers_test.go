@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -31,7 +30,7 @@ func (blockedKeeper) Teardown(*Keep, map[string]int) kit.Plan {
 }
 
 func emptyConfigMap(name string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
+	return &corev1.ConfigMap{Namespace: "ns", Name: name}
 }
 
 func TestBlockersAdviseToKeepDataFirst(t *testing.T) {

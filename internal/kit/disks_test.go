@@ -59,7 +59,7 @@ func TestOneJobWritesToANodesDisks(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			store, err := kittest.NewStore(scheme.Scheme, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}, c.existing)
+			store, err := kittest.NewStore(scheme.Scheme, &corev1.ConfigMap{Namespace: "ns", Name: "a"}, c.existing)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -5,7 +5,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -39,7 +38,7 @@ func (p *run) deleteEndedPods(ctx context.Context, live Object) error {
 		if !kube.PodEnded(pod) || pod.DeletionTimestamp != nil || !kube.BelongsTo(pod, deployment) {
 			continue
 		}
-		ref := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name}}
+		ref := &corev1.Pod{Namespace: pod.Namespace, Name: pod.Name}
 		err := p.effect(ctx, "delete", "deleting the ended "+Name(ref), func(ctx context.Context) error {
 			return client.IgnoreNotFound(p.env.Client.Delete(ctx, ref, client.Preconditions{UID: &pod.UID}))
 		})

@@ -27,13 +27,13 @@ func (d deployer) Plan(*corev1.ConfigMap, int) kit.Plan {
 
 func TestEndedPodsAreDeletedBeforeARecreate(t *testing.T) {
 	labels := map[string]string{"app": "daemon"}
-	store, err := kittest.NewStore(scheme.Scheme, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}})
+	store, err := kittest.NewStore(scheme.Scheme, &corev1.ConfigMap{Namespace: "ns", Name: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	apiClient := store.Client()
-	want := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "daemon"}}
+	want := &appsv1.Deployment{Namespace: "ns", Name: "daemon"}
 	want.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 	want.Spec.Strategy.Type = appsv1.RecreateDeploymentStrategyType
 
@@ -65,14 +65,13 @@ func TestEndedPodsAreDeletedBeforeARecreate(t *testing.T) {
 		{owner: "daemon-abc", phase: corev1.PodRunning},
 		{owner: "other", phase: corev1.PodFailed},
 	} {
-		owner := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: p.owner}}
+		owner := &appsv1.ReplicaSet{Namespace: "ns", Name: p.owner}
 		_ = apiClient.Create(t.Context(), owner) // it may exist
 		_ = apiClient.Get(t.Context(), kit.Key{Namespace: "ns", Name: p.owner}, owner)
 
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+		pod := &corev1.Pod{
 			Namespace: "ns", Name: fmt.Sprint(p.owner, "-", p.phase), Labels: map[string]string{"app": "daemon", "pod-template-hash": "abc"},
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: p.owner, UID: owner.UID}},
-		}}
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: p.owner, UID: owner.UID}}}
 		must(t, apiClient.Create(t.Context(), pod))
 		pod.Status.Phase = p.phase
 		must(t, apiClient.Status().Update(t.Context(), pod))

@@ -224,7 +224,7 @@ func TestManagerLifecycle(t *testing.T) {
 	})
 
 	t.Run("a dependent blocks the deletion until it is deleted", func(t *testing.T) {
-		guest := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: bench.ns, Name: "guest", Annotations: map[string]string{needsKeep: "a"}}}
+		guest := &corev1.ConfigMap{Namespace: bench.ns, Name: "guest", Annotations: map[string]string{needsKeep: "a"}}
 		must(t, bench.client.Create(t.Context(), guest))
 		must(t, bench.client.Delete(t.Context(), newKeep(bench.ns, "a", 0)))
 		bench.waitUntil("blocked", bench.hasCondition("DeletionIsBlocked", metav1.ConditionTrue, kit.ReasonHasDependents))
@@ -272,7 +272,7 @@ func TestManagerDrivesAKeyedController(t *testing.T) {
 	}
 
 	var seen sync.Map
-	rooms := &roomKeeper{keeper: keeper{client: env.Client}, busy: func(ctx context.Context, k kit.Key) (bool, error) {
+	rooms := &roomKeeper{client: env.Client, busy: func(ctx context.Context, k kit.Key) (bool, error) {
 		cm, err := kube.Lookup[corev1.ConfigMap](ctx, env.Client, k)
 		busy := cm != nil && cm.Data["busy"] == "yes"
 		seen.Store(k.Name, busy)
@@ -297,7 +297,7 @@ func TestManagerDrivesAKeyedController(t *testing.T) {
 	})
 	must(t, c.Create(t.Context(), newKeep(ns, "a", 1)))
 	room := func(name, busy string) *corev1.ConfigMap {
-		return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}, Data: map[string]string{"busy": busy}}
+		return &corev1.ConfigMap{Namespace: ns, Name: name, Data: map[string]string{"busy": busy}}
 	}
 
 	for _, r := range []*corev1.ConfigMap{room("a-room-1", "yes"), room("a-room-2", "no"), room("a-room-3", "yes")} {
@@ -516,13 +516,13 @@ func TestLateWritesLose(t *testing.T) {
 	c := server.Client(t, scheme)
 	k := newKeep(ns, "a", 1)
 	must(t, c.Create(t.Context(), k))
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "victim"}}
+	cm := &corev1.ConfigMap{Namespace: ns, Name: "victim"}
 	must(t, c.Create(t.Context(), cm))
 
 	// The plan deletes a ConfigMap that has since been replaced by another of the same name.
 	observed := cm.DeepCopy()
 	must(t, c.Delete(t.Context(), cm))
-	replacement := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "victim"}}
+	replacement := &corev1.ConfigMap{Namespace: ns, Name: "victim"}
 	must(t, c.Create(t.Context(), replacement))
 	ctl := &keeper{client: c, depot: newDepot()}
 	ctl.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Delete: []kit.Object{observed}} }

@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -69,8 +68,8 @@ func (c *quotaController) Plan(obj *corev1.ConfigMap, observed quotaState) kit.P
 		return kit.Plan{Err: kit.Terminal("data.bytes", "%q is not a number", obj.Data["bytes"])}
 	}
 	plan := kit.Plan{Apply: []kit.Object{&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: obj.Namespace, Name: obj.Name + "-client"},
-		Data:       map[string]string{"quota": obj.Data["bytes"]},
+		Namespace: obj.Namespace, Name: obj.Name + "-client",
+		Data: map[string]string{"quota": obj.Data["bytes"]},
 	}}}
 	if !observed.There || observed.Have < want {
 		plan.Do = append(plan.Do, setQuota{obj.Name, want})
@@ -84,7 +83,7 @@ func (c *quotaController) Plan(obj *corev1.ConfigMap, observed quotaState) kit.P
 // to do, the finalizer goes.
 func (c *quotaController) Teardown(obj *corev1.ConfigMap, observed quotaState) kit.Plan {
 	plan := kit.Plan{Delete: []kit.Object{&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: obj.Namespace, Name: obj.Name + "-client"},
+		Namespace: obj.Namespace, Name: obj.Name + "-client",
 	}}}
 	if observed.Have > 0 {
 		plan.Do = append(plan.Do, setQuota{obj.Name, 0})
@@ -135,8 +134,8 @@ func Example() {
 		panic(err)
 	}
 	store, err := kittest.NewStore(scheme, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "pool"},
-		Data:       map[string]string{"bytes": "500"},
+		Namespace: "ns", Name: "pool",
+		Data: map[string]string{"bytes": "500"},
 	})
 	if err != nil {
 		panic(err)
@@ -152,7 +151,7 @@ func Example() {
 		fmt.Println("would be", e.What)
 	}
 	for range 2 {
-		res, err := r.Reconcile(context.Background(), ctrl.Request{NamespacedName: kit.Key{Namespace: "ns", Name: "pool"}})
+		res, err := r.Reconcile(context.Background(), ctrl.Request{Namespace: "ns", Name: "pool"})
 		fmt.Println("quota", ctl.quotas["pool"], "again", res.RequeueAfter > 0, err)
 	}
 	// Output:

@@ -454,7 +454,7 @@ func TestConfirmIsAskedLiveAndStopsTheEffect(t *testing.T) {
 
 func TestDeletionWaitsForDependentsAndNamesThem(t *testing.T) {
 	guest := func(name string) *corev1.ConfigMap {
-		return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, Annotations: map[string]string{needsKeep: "a"}}}
+		return &corev1.ConfigMap{Namespace: "ns", Name: name, Annotations: map[string]string{needsKeep: "a"}}
 	}
 
 	bench := newBench(t, keepOptions(), newKeep("ns", "a", 2), guest("guest-2"), guest("guest-1"))
@@ -571,7 +571,7 @@ func TestDependentsAreReadLive(t *testing.T) {
 	env.Client = bench.store.Lagging(1)
 	env.Live = bench.client
 	r := kit.NewReconciler(bench.keeper, env, keepOptions())
-	guest := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "guest", Annotations: map[string]string{needsKeep: "a"}}}
+	guest := &corev1.ConfigMap{Namespace: "ns", Name: "guest", Annotations: map[string]string{needsKeep: "a"}}
 	must(t, bench.client.Create(t.Context(), guest))
 	bench.store.ResetWrites()
 	if _, err := r.Reconcile(t.Context(), request("ns", "a")); err != nil {
@@ -700,7 +700,7 @@ func TestStatusOfAnEndedWaitIsCorrected(t *testing.T) {
 	bench.reconciler = kit.NewReconciler(bench.keeper, env, keepOptions())
 
 	// The Deployment is unready for one reconcile, and ready for the next.
-	unready := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}
+	unready := &appsv1.Deployment{Namespace: "ns", Name: "a"}
 	err := bench.client.Status().Update(t.Context(), unready)
 	_, waitErr := bench.reconcile()
 	_, serveErr := servePods(t.Context(), bench.client, "ns")
@@ -852,7 +852,7 @@ func TestEachContinuesAfterFailure(t *testing.T) {
 	bench.keeper.plan = func(*Keep, keepState) kit.Plan {
 		all := kit.Each{}
 		for _, name := range []string{"one", "two", "three"} {
-			all = append(all, kit.Create{Object: &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}})
+			all = append(all, kit.Create{Object: &corev1.Service{Namespace: "ns", Name: name}})
 		}
 		return kit.Plan{Do: []kit.Action{all, setRooms{"a", 2}}}
 	}
@@ -1009,7 +1009,7 @@ func TestAFenceStopsEveryEffect(t *testing.T) {
 }
 
 func TestDeleteChecksUID(t *testing.T) {
-	victim := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "victim"}}
+	victim := &corev1.ConfigMap{Namespace: "ns", Name: "victim"}
 	bench := newBench(t, keepOptions(), newKeep("ns", "a", 2), victim)
 	observed := victim.DeepCopy()
 	observed.UID = "uid-of-an-earlier-object"
@@ -1074,7 +1074,7 @@ func TestKeyedControllersShowTheirWaitsInEvents(t *testing.T) {
 	bench := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	env := bench.env()
 	busy := map[string]bool{"a-room-1": true}
-	c := &roomKeeper{keeper: keeper{client: bench.client}, busy: func(_ context.Context, k kit.Key) (bool, error) { return busy[k.Name], nil }}
+	c := &roomKeeper{client: bench.client, busy: func(_ context.Context, k kit.Key) (bool, error) { return busy[k.Name], nil }}
 	r := kit.NewReconciler(c, env, kit.Options{Name: "room", Report: kit.Report{None: true}})
 
 	for _, name := range []string{"a-room-1", "a-room-2", "gone-room-1", "a-room-1"} {
@@ -1141,7 +1141,7 @@ func TestMetricsCountOutcomesAndEffects(t *testing.T) {
 // An object with a resourceVersion is applied onto that version or not at all.
 func TestApplyChecksResourceVersion(t *testing.T) {
 	bench := newBench(t, keepOptions(), newKeep("ns", "a", 1))
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "list"}, Data: map[string]string{"x": "1"}}
+	cm := &corev1.ConfigMap{Namespace: "ns", Name: "list", Data: map[string]string{"x": "1"}}
 	must(t, bench.client.Create(t.Context(), cm))
 	planned := cm.DeepCopy()
 	planned.Data["x"] = "2"
@@ -1179,10 +1179,10 @@ func TestTerminatingObjectWithOwnFinalizerIsUpdated(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bench := newBench(t, keepOptions(), newKeep("ns", "a", 1))
-			cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "list", Finalizers: []string{"ours.io/holds"}}, Data: map[string]string{"x": "1"}}
+			cm := &corev1.ConfigMap{Namespace: "ns", Name: "list", Finalizers: []string{"ours.io/holds"}, Data: map[string]string{"x": "1"}}
 			must(t, bench.client.Create(t.Context(), cm))
 			must(t, bench.client.Delete(t.Context(), cm))
-			want := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "list", Finalizers: c.plannedFinalizers}, Data: map[string]string{"x": "2"}}
+			want := &corev1.ConfigMap{Namespace: "ns", Name: "list", Finalizers: c.plannedFinalizers, Data: map[string]string{"x": "2"}}
 			bench.keeper.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Apply: []kit.Object{want.DeepCopy()}} }
 			bench.mustReconcile()
 			got := &corev1.ConfigMap{}

@@ -76,7 +76,7 @@ func TestMemoAndUnwatched(t *testing.T) {
 }
 
 func TestIfUnchangedStopsAPlanFromStaleInput(t *testing.T) {
-	source := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "source"}}
+	source := &corev1.ConfigMap{Namespace: "ns", Name: "source"}
 	derived := &corev1.Secret{ObjectMeta: source.ObjectMeta}
 	bench := newBench(t, kit.Options{}, newKeep("ns", "a", 1), source.DeepCopy())
 	bench.reconciler = kit.NewReconciler(scripted(func(map[string]int) kit.Plan {
@@ -113,7 +113,7 @@ func TestRolloutBuildsOnlyChangedDaemons(t *testing.T) {
 			}
 			g.Daemons = append(g.Daemons, rollout.Daemon{Name: name, Live: live, Recipe: &rollout.Recipe{Inputs: image, Build: func() *appsv1.Deployment {
 				built.Insert(i)
-				d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
+				d := &appsv1.Deployment{Namespace: "ns", Name: name}
 				d.Spec.Replicas = ptr.To[int32](1)
 				d.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"id": name}}
 				d.Spec.Template.Labels = map[string]string{"id": name}

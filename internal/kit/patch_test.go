@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -66,7 +65,7 @@ func TestPatch(t *testing.T) {
 		"created by a stranger": {meanwhile: leave, option: asCreation, isWantedErr: apierrors.IsAlreadyExists, wantKey: "old"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}, Data: map[string]string{"key": "old"}}
+			cm := &corev1.ConfigMap{Namespace: "ns", Name: "a", Data: map[string]string{"key": "old"}}
 			c := stored(t, cm)
 			patch := kit.Edit("", cm, func(cm *corev1.ConfigMap) { cm.Data["key"] = "new" })
 			tc.option(&patch)
@@ -111,7 +110,7 @@ func TestOnlyAGracePeriodDeletesATerminatingPod(t *testing.T) {
 		"by force":                      {grace: new(int64(0)), want: []int64{0}},
 		"with a short one":              {grace: new(int64(2)), want: []int64{2}},
 	} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a", Finalizers: []string{"test/hold"}}}
+		pod := &corev1.Pod{Namespace: "ns", Name: "a", Finalizers: []string{"test/hold"}}
 		api := stored(t, pod)
 		must(t, api.Delete(t.Context(), pod))
 
@@ -158,7 +157,7 @@ func TestSequenceIsCheckedOnceAndStopsAtAFailure(t *testing.T) {
 		"bad":   {"bad"},                             // the check fails
 	} {
 		d := &diary{action: kit.Confirmed{Check: check, Then: steps}}
-		env := kit.Env{Client: stored(t, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}})}
+		env := kit.Env{Client: stored(t, &corev1.ConfigMap{Namespace: "ns", Name: "a"})}
 		_, err := kit.NewReconciler(d, env, kit.Options{Report: kit.Report{None: true}}).Reconcile(t.Context(), request("ns", "a"))
 		if err == nil || !slices.Equal(d.log, want) {
 			t.Errorf("ran %v with the error %v, want %v and an error", d.log, err, want)

@@ -19,7 +19,7 @@ import (
 )
 
 func requestFor(namespace string, n int) reconcile.Request {
-	return reconcile.Request{NamespacedName: Key{Namespace: namespace, Name: fmt.Sprint(n)}}
+	return reconcile.Request{Namespace: namespace, Name: fmt.Sprint(n)}
 }
 
 // newTestQueue returns a queue without backoff, and with a PollGap of 200 ms.
@@ -185,7 +185,7 @@ func TestWhatChangedDuringARestartGoesFirst(t *testing.T) {
 		{name: "edited", generation: 2, observed: 1},
 		{name: "deleted", generation: 2, observed: 2, deleted: new(metav1.Now())},
 	} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: o.name, Generation: o.generation, DeletionTimestamp: o.deleted}}
+		pod := &corev1.Pod{Name: o.name, Generation: o.generation, DeletionTimestamp: o.deleted}
 		pod.Status.ObservedGeneration = o.observed
 		enqueue.Create(t.Context(), event.CreateEvent{Object: pod, IsInInitialList: true}, queue)
 	}

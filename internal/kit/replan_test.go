@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -92,10 +91,10 @@ type sweep struct {
 // runSweep reconciles once, calls meanwhile after the first observation, and returns the actions that ran.
 func runSweep(t *testing.T, action kit.Action, meanwhile func(sweep) error) []string {
 	t.Helper()
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}
+	cm := &corev1.ConfigMap{Namespace: "ns", Name: "a"}
 	cache := stored(t, cm.DeepCopy())
 	live := stored(t, cm)
-	s := &sweeper{diary: diary{action: action}, cache: kube.Bypassable(cache, live), ceph: ceph.Recently(ceph.NewSharing(nil))}
+	s := &sweeper{action: action, cache: kube.Bypassable(cache, live), ceph: ceph.Recently(ceph.NewSharing(nil))}
 	s.meanwhile = func() {
 		if err := meanwhile(sweep{sweeper: s, live: live, primary: cm}); err != nil {
 			t.Error(err)
@@ -130,11 +129,11 @@ func TestIfStillPlannedSeesEveryChange(t *testing.T) {
 			return errors.Join(s.live.Update(ctx, s.primary), s.live.Delete(ctx, s.primary))
 		},
 		"it is recreated": func(s sweep) error {
-			namesake := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}
+			namesake := &corev1.ConfigMap{Namespace: "ns", Name: "a"}
 			return errors.Join(s.live.Delete(ctx, s.primary), s.live.Create(ctx, namesake))
 		},
 		"the cache is behind": func(s sweep) error {
-			return s.live.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "user"}})
+			return s.live.Create(ctx, &corev1.Secret{Namespace: "ns", Name: "user"})
 		},
 		"a shared read of Ceph is behind": func(s sweep) error { s.usedInCeph = true; return nil },
 		"a remembered read is behind":     func(s sweep) error { s.usedInMemo = true; return nil },
@@ -153,7 +152,7 @@ func TestIfStillPlannedSeesEveryChange(t *testing.T) {
 func TestIfStillPlannedComparesRequests(t *testing.T) {
 	// The Secret's type stands for a field that the cache strips: it is "" in a cached copy, and "full" in a live one.
 	target := func(version, secretType string) *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "absent", ResourceVersion: version}, Type: corev1.SecretType(secretType)}
+		return &corev1.Secret{Namespace: "ns", Name: "absent", ResourceVersion: version, Type: corev1.SecretType(secretType)}
 	}
 
 	label := func(s *corev1.Secret, value string) kit.Action {

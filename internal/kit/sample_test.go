@@ -110,7 +110,7 @@ func keepScheme(t testing.TB) *runtime.Scheme {
 func keepCRD() *apiextensionsv1.CustomResourceDefinition {
 	preserve := true
 	return &apiextensionsv1.CustomResourceDefinition{
-		ObjectMeta: metav1.ObjectMeta{Name: "keeps.test.castellan.io"},
+		Name: "keeps.test.castellan.io",
 		Spec: apiextensionsv1.CustomResourceDefinitionSpec{
 			Group: keepGV().Group,
 			Names: apiextensionsv1.CustomResourceDefinitionNames{Plural: "keeps", Singular: "keep", Kind: "Keep", ListKind: "KeepList"},
@@ -131,7 +131,7 @@ func keepCRD() *apiextensionsv1.CustomResourceDefinition {
 }
 
 func newKeep(ns, name string, rooms int) *Keep {
-	return &Keep{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}, Spec: KeepSpec{Rooms: rooms, Image: "image:1"}}
+	return &Keep{Namespace: ns, Name: name, Spec: KeepSpec{Rooms: rooms, Image: "image:1"}}
 }
 
 // depot is what is outside Kubernetes: the Ceph of this sample.

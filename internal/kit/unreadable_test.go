@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -57,7 +56,7 @@ func TestUnreadableObjectMayBeADependent(t *testing.T) {
 	bench.settle()
 
 	for _, namespace := range []string{"ns", "tenant"} {
-		guest := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "guest", Annotations: unreadable()}}
+		guest := &corev1.ConfigMap{Namespace: namespace, Name: "guest", Annotations: unreadable()}
 		must(t, bench.client.Create(t.Context(), guest))
 	}
 

@@ -43,7 +43,7 @@ func TestBeforeWriteAddsFieldsWithoutCausingWrites(t *testing.T) {
 	}
 
 	named := func(name string) kit.Object {
-		return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
+		return &corev1.ConfigMap{Namespace: "ns", Name: name}
 	}
 
 	plan := kit.Plan{Create: []kit.Object{named("created")}, Apply: []kit.Object{named("applied")}}

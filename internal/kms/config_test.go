@@ -17,7 +17,7 @@ func TestResolve(t *testing.T) {
 		azure = "KMS_PROVIDER=azure-kv AZURE_VAULT_URL=https://a AZURE_CLIENT_ID=c AZURE_TENANT_ID=t "
 	)
 	secrets := map[string]map[string][]byte{"credentials": {}}
-	for _, key := range strings.Fields("token cert key CA_CERT CLIENT_CERT CLIENT_KEY IBM_KP_SERVICE_API_KEY") {
+	for key := range strings.FieldsSeq("token cert key CA_CERT CLIENT_CERT CLIENT_KEY IBM_KP_SERVICE_API_KEY") {
 		secrets["credentials"][key] = []byte("canary\n")
 	}
 
@@ -42,7 +42,7 @@ func TestResolve(t *testing.T) {
 		{details: azure, wantErr: "AZURE_CERT_SECRET_NAME"},
 	} {
 		details := map[string]string{}
-		for _, pair := range strings.Fields(c.details) {
+		for pair := range strings.FieldsSeq(c.details) {
 			k, v, _ := strings.Cut(pair, "=")
 			details[k] = v
 		}

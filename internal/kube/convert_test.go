@@ -30,7 +30,7 @@ func TestToMapMatchesJSON(t *testing.T) {
 	meta := metav1.ObjectMeta{
 		Namespace: "ns", Name: "a", UID: "u", Generation: 3, ResourceVersion: "7", Labels: map[string]string{"a": "<b>&"}, Annotations: map[string]string{},
 		CreationTimestamp: timestamp, DeletionTimestamp: &timestamp, DeletionGracePeriodSeconds: ptr.To[int64](0), Finalizers: []string{"x"},
-		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "K", Name: "n", UID: "o", Controller: ptr.To(false)}},
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "K", Name: "n", UID: "o", Controller: new(false)}},
 		ManagedFields:   []metav1.ManagedFieldsEntry{{Manager: "m", Time: &timestamp, FieldsV1: metav1.NewFieldsV1(`{"f:a":{}}`)}},
 	}
 
@@ -47,23 +47,23 @@ func TestToMapMatchesJSON(t *testing.T) {
 			},
 			Resources:       corev1.ResourceRequirements{Limits: corev1.ResourceList{"cpu": quantity, "memory": resource.MustParse("1Gi")}},
 			Ports:           []corev1.ContainerPort{{ContainerPort: 3300}},
-			StartupProbe:    &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Port: intstr.FromString("http")}}, FailureThreshold: 3},
-			LivenessProbe:   &corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(80)}}},
+			StartupProbe:    &corev1.Probe{HTTPGet: &corev1.HTTPGetAction{Port: intstr.FromString("http")}, FailureThreshold: 3},
+			LivenessProbe:   &corev1.Probe{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(80)}},
 			VolumeMounts:    []corev1.VolumeMount{{Name: "v", MountPath: "/v", MountPropagation: ptr.To(corev1.MountPropagationBidirectional)}},
-			SecurityContext: &corev1.SecurityContext{Privileged: ptr.To(true), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}},
+			SecurityContext: &corev1.SecurityContext{Privileged: new(true), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}},
 		}},
 		Volumes: []corev1.Volume{
-			{Name: "v", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: &quantity}}},
-			{Name: "p", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{}, DefaultMode: ptr.To[int32](0o400)}}},
+			{Name: "v", EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: &quantity}},
+			{Name: "p", Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{}, DefaultMode: ptr.To[int32](0o400)}},
 		},
 	}
-	template := corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"a": "b"}}, Spec: pod}
+	template := corev1.PodTemplateSpec{Labels: map[string]string{"a": "b"}, Spec: pod}
 
 	objects := []runtime.Object{
 		&appsv1.Deployment{
 			ObjectMeta: meta, Spec: appsv1.DeploymentSpec{
 				Replicas: ptr.To[int32](0), Selector: &metav1.LabelSelector{}, Template: template,
-				Strategy: appsv1.DeploymentStrategy{RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: ptr.To(intstr.FromString("25%")), MaxUnavailable: ptr.To(intstr.FromInt32(0))}},
+				Strategy: appsv1.DeploymentStrategy{RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromString("25%")), MaxUnavailable: new(intstr.FromInt32(0))}},
 			},
 			Status: appsv1.DeploymentStatus{Conditions: []appsv1.DeploymentCondition{{Type: "Available", LastUpdateTime: timestamp}}},
 		},
@@ -72,23 +72,23 @@ func TestToMapMatchesJSON(t *testing.T) {
 		&batchv1.Job{ObjectMeta: meta, Spec: batchv1.JobSpec{Template: template, BackoffLimit: ptr.To[int32](6)}, Status: batchv1.JobStatus{StartTime: &timestamp}},
 		&batchv1.CronJob{Spec: batchv1.CronJobSpec{Schedule: "@daily", JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: template}}}},
 		&corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"k": {0, 255, 1}, "empty": {}, "nil": nil}, StringData: map[string]string{"s": "t"}, Type: "x"},
-		&corev1.ConfigMap{Data: map[string]string{"a": "\u2028\x7f"}, BinaryData: map[string][]byte{"b": []byte("c")}, Immutable: ptr.To(false)},
+		&corev1.ConfigMap{Data: map[string]string{"a": "\u2028\x7f"}, BinaryData: map[string][]byte{"b": []byte("c")}, Immutable: new(false)},
 		&corev1.Service{Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 1}, {Port: 2, TargetPort: intstr.FromString("x")}}, PublishNotReadyAddresses: true}},
 		&corev1.Pod{ObjectMeta: meta, Spec: pod, Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, LastProbeTime: timestamp}}}},
 		&corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{"storage": quantity}}}},
 		&corev1.Node{ObjectMeta: meta, Status: corev1.NodeStatus{Capacity: corev1.ResourceList{"cpu": quantity}}},
-		&policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{MaxUnavailable: ptr.To(intstr.FromInt32(1))}},
+		&policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt32(1))}},
 		&discoveryv1.EndpointSlice{
 			AddressType: "IPv4",
-			Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{"1.2.3.4"}, Conditions: discoveryv1.EndpointConditions{Ready: ptr.To(true)}}},
+			Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{"1.2.3.4"}, Conditions: discoveryv1.EndpointConditions{Ready: new(true)}}},
 			Ports:       []discoveryv1.EndpointPort{{Port: ptr.To[int32](3300)}},
 		},
 		&networkingv1.NetworkPolicy{Spec: networkingv1.NetworkPolicySpec{PodSelector: metav1.LabelSelector{}, Ingress: []networkingv1.NetworkPolicyIngressRule{{}}}},
-		&storagev1.StorageClass{Provisioner: "p", Parameters: map[string]string{"a": "b"}, AllowVolumeExpansion: ptr.To(true)},
+		&storagev1.StorageClass{Provisioner: "p", Parameters: map[string]string{"a": "b"}, AllowVolumeExpansion: new(true)},
 		// Types with custom JSON marshalling.
 		&apiextensionsv1.CustomResourceDefinition{Spec: apiextensionsv1.CustomResourceDefinitionSpec{Versions: []apiextensionsv1.CustomResourceDefinitionVersion{{
 			Name: "v1", Schema: &apiextensionsv1.CustomResourceValidation{OpenAPIV3Schema: &apiextensionsv1.JSONSchemaProps{
-				Minimum: ptr.To(1.5), Default: &apiextensionsv1.JSON{Raw: []byte(`{"a":[1,2.5,null]}`)},
+				Minimum: new(1.5), Default: &apiextensionsv1.JSON{Raw: []byte(`{"a":[1,2.5,null]}`)},
 			}},
 		}}}},
 	}

@@ -41,7 +41,7 @@ func scheme(t testing.TB) *runtime.Scheme {
 func deployment() *appsv1.Deployment {
 	replicas := int32(1)
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a", Labels: map[string]string{"app": "a"}},
+		Namespace: "ns", Name: "a", Labels: map[string]string{"app": "a"},
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &replicas,
 			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "a"}},
@@ -53,7 +53,7 @@ func deployment() *appsv1.Deployment {
 						Env:       []corev1.EnvVar{{Name: "A", Value: "1"}, {Name: "B", Value: "2"}},
 						Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{"cpu": resource.MustParse("1000m")}},
 					}},
-					Volumes: []corev1.Volume{{Name: "tmp", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
+					Volumes: []corev1.Volume{{Name: "tmp", EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 				},
 			},
 		},
@@ -214,7 +214,7 @@ func TestChanges(t *testing.T) {
 
 func TestSecretsAreComparedAsData(t *testing.T) {
 	s := scheme(t)
-	want, err := kube.ToApply(s, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}, StringData: map[string]string{"key": "value"}})
+	want, err := kube.ToApply(s, &corev1.Secret{Namespace: "ns", Name: "a", StringData: map[string]string{"key": "value"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -223,8 +223,8 @@ func TestSecretsAreComparedAsData(t *testing.T) {
 	}
 
 	live := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a", Labels: want.GetLabels(), Annotations: want.GetAnnotations()},
-		Data:       map[string][]byte{"key": []byte("value")}, Type: corev1.SecretTypeOpaque,
+		Namespace: "ns", Name: "a", Labels: want.GetLabels(), Annotations: want.GetAnnotations(),
+		Data: map[string][]byte{"key": []byte("value")}, Type: corev1.SecretTypeOpaque,
 	}
 	if changed, err := kube.Changes(s, live, want); changed != "" || err != nil {
 		t.Errorf("with equal data, Changes = %q, %v, want no change", changed, err)
@@ -326,7 +326,7 @@ func TestCacheOptions(t *testing.T) {
 				t.Errorf("Pods are selected by %v, want no selector, because Selected takes precedence over OwnedOnly", by.Label)
 			}
 
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{ManagedFields: []metav1.ManagedFieldsEntry{{}}}}
+			pod := &corev1.Pod{ManagedFields: []metav1.ManagedFieldsEntry{{}}}
 			if _, err := opts.DefaultTransform(pod); err != nil || by.Transform != nil || pod.ManagedFields != nil || !stripCalled {
 				t.Errorf("the transform gave error %v and managedFields %v, want the default transform to remove them and call Strip", err, pod.ManagedFields)
 			}
@@ -336,7 +336,7 @@ func TestCacheOptions(t *testing.T) {
 		t.Errorf("ByObject has %d kinds, want 2", kinds)
 	}
 
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{ManagedFields: []metav1.ManagedFieldsEntry{{}}}}
+	cm := &corev1.ConfigMap{ManagedFields: []metav1.ManagedFieldsEntry{{}}}
 	if _, err := opts.DefaultTransform(cm); err != nil || cm.ManagedFields != nil {
 		t.Errorf("managedFields are not stripped by default: %v", err)
 	}
@@ -344,7 +344,7 @@ func TestCacheOptions(t *testing.T) {
 
 func TestSpecChanged(t *testing.T) {
 	base := func() *corev1.ConfigMap {
-		return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Generation: 1, ResourceVersion: "1", Labels: map[string]string{"a": "b"}}}
+		return &corev1.ConfigMap{Generation: 1, ResourceVersion: "1", Labels: map[string]string{"a": "b"}}
 	}
 	now := metav1.Now()
 	tests := map[string]struct {
@@ -371,13 +371,12 @@ func TestSpecChanged(t *testing.T) {
 }
 
 func TestMaps(t *testing.T) {
-	obj := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+	obj := &corev1.ConfigMap{
 		Namespace: "ns", Name: "a", Labels: map[string]string{"cluster": "c"},
 		OwnerReferences: []metav1.OwnerReference{
 			{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: "owner"},
 			{APIVersion: "v1", Kind: "CephCluster", Name: "of-another-group"},
-		},
-	}}
+		}}
 	tests := map[string]struct {
 		mapFunc kube.MapFunc
 		want    []types.NamespacedName

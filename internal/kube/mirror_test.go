@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -15,8 +14,8 @@ import (
 
 func TestListsLeaveOutMirrorPods(t *testing.T) {
 	c := fake.NewClientBuilder().WithObjects(
-		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "forged", Annotations: map[string]string{corev1.MirrorPodAnnotationKey: ""}}},
-		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "real"}},
+		&corev1.Pod{Name: "forged", Annotations: map[string]string{corev1.MirrorPodAnnotationKey: ""}},
+		&corev1.Pod{Name: "real"},
 	).Build()
 
 	list, err := kube.List(t.Context(), c, &corev1.PodList{})
@@ -34,7 +33,7 @@ func TestListsLeaveOutMirrorPods(t *testing.T) {
 func TestListsLeaveOutEndedPodsUnlessAsked(t *testing.T) {
 	builder := fake.NewClientBuilder()
 	for _, phase := range []corev1.PodPhase{corev1.PodFailed, corev1.PodPending, corev1.PodRunning, corev1.PodSucceeded} {
-		builder.WithObjects(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: string(phase)}, Status: corev1.PodStatus{Phase: phase}})
+		builder.WithObjects(&corev1.Pod{Name: string(phase), Status: corev1.PodStatus{Phase: phase}})
 	}
 	c := builder.Build()
 

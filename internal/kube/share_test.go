@@ -49,8 +49,8 @@ func change(v reflect.Value, fill *randfill.Filler) {
 	fill.Fill(&dice)
 	switch kind := v.Kind(); {
 	case kind == reflect.Struct && (dice%50 != 0 || v.NumField() > 4):
-		for i := range v.NumField() {
-			change(v.Field(i), fill)
+		for _, field := range v.Fields() {
+			change(field, fill)
 		}
 	case dice%50 == 0:
 		fill.Fill(v.Addr().Interface())
@@ -70,8 +70,8 @@ func change(v reflect.Value, fill *randfill.Filler) {
 func TestCompactionLeavesSharedPartsAlone(t *testing.T) {
 	pod := func(secondContainer string) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{ManagedFields: []metav1.ManagedFieldsEntry{{}}},
-			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Args: []string{"a"}}, {Name: secondContainer}}},
+			ManagedFields: []metav1.ManagedFieldsEntry{{}},
+			Spec:          corev1.PodSpec{Containers: []corev1.Container{{Args: []string{"a"}}, {Name: secondContainer}}},
 		}
 	}
 

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -85,7 +84,7 @@ func (o *Opener) openWithoutStore(ctx context.Context, storeName kit.Key, endpoi
 func (o *Opener) connectAt(storeName kit.Key, endpoint string, address Endpoint, credentials Connection) (*Store, Endpoint, error) {
 	// Connect needs a CephObjectStore, and keeps one HTTP client for each name. No real object has "@" in its name, so the
 	// endpoint gets a client of its own.
-	synthetic := &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: storeName.Namespace, Name: storeName.Name + "@" + endpoint}}
+	synthetic := &cephv1.CephObjectStore{Namespace: storeName.Namespace, Name: storeName.Name + "@" + endpoint}
 	synthetic.Spec.Gateway.ExternalRgwEndpoints = []cephv1.EndpointAddress{{Hostname: address.Host}}
 
 	credentials.URL = address.URL()

@@ -13,7 +13,6 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -31,7 +30,7 @@ var benchClusters = flag.Int("clusters", 4, "number of CephClusters in Benchmark
 func BenchmarkClusters(b *testing.B) {
 	ctrl.SetLogger(logr.Discard())
 	r := &benchRig{B: b, c: server.Client(b, scheme()), dir: b.TempDir(), allNamespaces: true}
-	r.must(r.c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: benchNamespace}}))
+	r.must(r.c.Create(b.Context(), &corev1.Namespace{Name: benchNamespace}))
 
 	// Each cluster has its own namespace, node and fake Ceph.
 	fakes := map[string]*cephtest.Cluster{}
@@ -41,7 +40,7 @@ func BenchmarkClusters(b *testing.B) {
 		fakes[name] = cephtest.New(b)
 		clusters[i] = smallCluster(name)
 		r.watched = append(r.watched, name)
-		r.must(r.c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+		r.must(r.c.Create(b.Context(), &corev1.Namespace{Name: name}))
 		world := sim.Stepped(b, r.c, name, fakes[name], name)
 		for _, disk := range []string{"sdb", "sdc", "sdd"} {
 			world.AddDisk(name, disk)
@@ -89,14 +88,14 @@ func BenchmarkClusters(b *testing.B) {
 	hanging.Store(true)
 	r.edit(hung)
 	for i := range 64 {
-		pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: hung.Namespace, Name: fmt.Sprint("pool-", i)}}
+		pool := &cephv1.CephBlockPool{Namespace: hung.Namespace, Name: fmt.Sprint("pool-", i)}
 		pool.Spec.Replicated.Size = 3
 		r.must(r.c.Create(b.Context(), pool))
 	}
 	r.awaitQuiet()
 	r.measure("edit-beside-hung", func() {
 		editBesideHung = r.editTime(others)
-		pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: others[0].Namespace, Name: "pool"}}
+		pool := &cephv1.CephBlockPool{Namespace: others[0].Namespace, Name: "pool"}
 		pool.Spec.Replicated.Size, pool.Spec.FailureDomain = 3, "osd"
 		r.must(r.c.Create(b.Context(), pool))
 		// The pool of a healthy cluster must still get its ID. It does not become Ready, because the fake in another process cannot run rbd.
@@ -117,7 +116,7 @@ func BenchmarkClusters(b *testing.B) {
 
 // smallCluster returns a cluster whose namespace and only node have the same name.
 func smallCluster(name string) *cephv1.CephCluster {
-	return &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: name, Name: name}, Spec: cephv1.ClusterSpec{
+	return &cephv1.CephCluster{Namespace: name, Name: name, Spec: cephv1.ClusterSpec{
 		CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/" + name,
 		Mon: cephv1.MonSpec{Count: 1}, Mgr: cephv1.MgrSpec{Count: 1},
 		Storage: cephv1.StorageScopeSpec{Nodes: []cephv1.Node{{Name: name}}, Selection: cephv1.Selection{UseAllDevices: new(true)}},

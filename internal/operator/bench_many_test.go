@@ -62,7 +62,7 @@ func BenchmarkManyTenants(b *testing.B) {
 	c := server.Client(b, scheme())
 	r := &tenantRig{benchRig: &benchRig{B: b, c: c, dir: b.TempDir(), allNamespaces: *benchAllNamespaces}, c: c}
 	for _, name := range []string{benchNamespace, "tenant", "baseline"} {
-		r.must(c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+		r.must(c.Create(b.Context(), &corev1.Namespace{Name: name}))
 	}
 
 	count := func(*httputil.ProxyRequest) { r.gatewayRequests.Add(1) }
@@ -72,7 +72,7 @@ func BenchmarkManyTenants(b *testing.B) {
 	r.must(serveRPC(filepath.Join(r.dir, "ceph"), FakeCeph{cluster: cephtest.New(b)}))
 
 	r.serveStore(benchNamespace, "healthy", gateway.URL)
-	store := &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: benchNamespace, Name: "healthy"}}
+	store := &cephv1.CephObjectStore{Namespace: benchNamespace, Name: "healthy"}
 	store.Spec.AllowUsersInNamespaces = []string{"tenant"}
 	r.must(c.Create(b.Context(), store))
 	var err error
@@ -120,7 +120,7 @@ func (r *tenantRig) checkMemory() {
 }
 
 func benchUser(namespace string, n int) client.Object {
-	u := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint(namespace, "-user-", n)}}
+	u := &cephv1.CephObjectStoreUser{Namespace: namespace, Name: fmt.Sprint(namespace, "-user-", n)}
 	u.Spec.Store, u.Spec.ClusterNamespace = "healthy", benchNamespace
 	return u
 }
@@ -270,7 +270,7 @@ func (r *tenantRig) baselineClaim(n int) {
 	r.check(r.c.Create(ctx, obc))
 	r.send("a", "GET "+user, "GET "+bucket)
 	r.check(r.c.Patch(ctx, obc, merge(`{"metadata":{"finalizers":[%q]},"spec":{"bucketName":%[2]q,"objectBucketName":%[2]q}}`, bucketv1alpha1.Finalizer, name)))
-	ob := &bucketv1alpha1.ObjectBucket{ObjectMeta: metav1.ObjectMeta{Name: name, Finalizers: []string{bucketv1alpha1.Finalizer}}}
+	ob := &bucketv1alpha1.ObjectBucket{Name: name, Finalizers: []string{bucketv1alpha1.Finalizer}}
 	ob.Spec = bucketv1alpha1.ObjectBucketSpec{
 		StorageClassName: "healthy-bucket", ClaimRef: &corev1.ObjectReference{Namespace: "baseline", Name: name, UID: obc.GetUID()},
 		Endpoint: &bucketv1alpha1.Endpoint{BucketName: name}, AdditionalState: map[string]string{bucketnames.StateUser: name},

@@ -25,7 +25,7 @@ var (
 func (r *benchRig) addForeign(n int) {
 	const namespace, workers = "application", 8
 	r.allNamespaces = true
-	r.must(r.c.Create(r.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
+	r.must(r.c.Create(r.Context(), &corev1.Namespace{Name: namespace}))
 
 	var group sync.WaitGroup
 	errs := make([]error, workers)
@@ -35,7 +35,7 @@ func (r *benchRig) addForeign(n int) {
 				meta := metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint("web-", i), Labels: map[string]string{"app": "web"}}
 				pod := &corev1.Pod{ObjectMeta: *meta.DeepCopy(), Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "web:1"}}}}
 				secret := &corev1.Secret{ObjectMeta: *meta.DeepCopy(), Data: map[string][]byte{"key": make([]byte, 1024)}}
-				volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: meta.Name}, Spec: corev1.PersistentVolumeSpec{
+				volume := &corev1.PersistentVolume{Name: meta.Name, Spec: corev1.PersistentVolumeSpec{
 					Capacity:               corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
 					AccessModes:            []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 					PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: "example.com", VolumeHandle: meta.Name}},

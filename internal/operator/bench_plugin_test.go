@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -60,8 +59,8 @@ func (r *benchRig) plugin(world *sim.LargeWorld, osds int) {
 // connectPlugin returns a plugin that connects to the operator's socket directly, because there is no kubelet.
 func (r *benchRig) connectPlugin() *plugin.Plugin {
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: "operator-", Namespace: benchNamespace, Labels: map[string]string{"app": plugin.OperatorName}},
-		Spec:       corev1.PodSpec{NodeName: "node-0001", Containers: []corev1.Container{{Name: plugin.OperatorName, Image: "castellan:test"}}},
+		GenerateName: "operator-", Namespace: benchNamespace, Labels: map[string]string{"app": plugin.OperatorName},
+		Spec: corev1.PodSpec{NodeName: "node-0001", Containers: []corev1.Container{{Name: plugin.OperatorName, Image: "castellan:test"}}},
 	}
 	r.must(r.c.Create(r.Context(), pod))
 	pod.Status.Phase = corev1.PodRunning

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -25,7 +24,7 @@ func (r *benchRig) replace(world *sim.LargeWorld, osds int) {
 	osdMap, err := osd.New(world.Ceph).Dump(r.Context())
 	r.must(err)
 	node, disk := world.DiskOfOSD(osdMap.OSDs[0].UUID)
-	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: benchNamespace, Name: "rook-ceph-osd-0"}}
+	deployment := &appsv1.Deployment{Namespace: benchNamespace, Name: "rook-ceph-osd-0"}
 
 	const present, absent = true, false
 	monBefore := r.monUsage()

@@ -18,7 +18,6 @@ import (
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/sets"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -59,7 +58,7 @@ func BenchmarkTenants(b *testing.B) {
 	c, ctx := looseAPI.Client(b, scheme()), b.Context()
 	r := &benchRig{B: b, c: c, dir: b.TempDir(), allNamespaces: true}
 	for _, name := range []string{benchNamespace, "healthy", "tenant", "broken", "flood"} {
-		r.must(c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+		r.must(c.Create(ctx, &corev1.Namespace{Name: name}))
 	}
 
 	released := make(chan struct{})
@@ -87,7 +86,7 @@ func BenchmarkTenants(b *testing.B) {
 	b.Cleanup(r.stop)
 	r.create(nodes * disksPerNode)
 	r.serveStore("healthy", "healthy", gateway.URL)
-	r.must(c.Create(ctx, &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: "healthy", Name: "healthy"}}))
+	r.must(c.Create(ctx, &cephv1.CephObjectStore{Namespace: "healthy", Name: "healthy"}))
 	r.awaitQuiet()
 
 	r.bindTime(c) // opens the connections
@@ -157,19 +156,19 @@ func exampleOfEachKind(t testing.TB) (objs []*unstructured.Unstructured) {
 // serveStore creates a store's connection Secret, and the StorageClass "<name>-bucket".
 func (r *benchRig) serveStore(namespace, name, endpoint string) {
 	r.must(r.c.Create(r.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: objectstore.SecretName(name), Labels: map[string]string{names.OwnedLabel: "true"}},
+		Namespace: namespace, Name: objectstore.SecretName(name), Labels: map[string]string{names.OwnedLabel: "true"},
 		StringData: map[string]string{"endpoint": endpoint, "accessKey": "a", "secretKey": "s"},
 	}))
 	r.must(r.c.Create(r.Context(), &storagev1.StorageClass{
-		ObjectMeta:  metav1.ObjectMeta{Name: name + "-bucket"},
+		Name:        name + "-bucket",
 		Provisioner: namespace + ".ceph.rook.io/bucket", Parameters: map[string]string{"objectStoreName": name},
 	}))
 }
 
 func benchClaim(namespace, prefix, class string) *bucketv1alpha1.ObjectBucketClaim {
 	return &bucketv1alpha1.ObjectBucketClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, GenerateName: prefix + "-"},
-		Spec:       bucketv1alpha1.ObjectBucketClaimSpec{StorageClassName: class, GenerateBucketName: prefix},
+		Namespace: namespace, GenerateName: prefix + "-",
+		Spec: bucketv1alpha1.ObjectBucketClaimSpec{StorageClassName: class, GenerateBucketName: prefix},
 	}
 }
 

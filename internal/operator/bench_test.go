@@ -18,7 +18,6 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -74,7 +73,7 @@ func BenchmarkScale(b *testing.B) {
 	r.must(os.Rename(envtestx.Kubeconfig(b, server.Config(b)), filepath.Join(r.dir, "kubeconfig")))
 	r.mon = cephtest.NewMonQueue(fake, *benchPGs)
 	r.must(serveRPC(filepath.Join(r.dir, "ceph"), FakeCeph{cluster: fake, mon: r.mon}))
-	r.must(r.c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: benchNamespace}}))
+	r.must(r.c.Create(b.Context(), &corev1.Namespace{Name: benchNamespace}))
 	world := sim.Large(b, server.Config(b), r.c, benchNamespace, fake, nodes, osdsPerNode, *benchRacks)
 	if *benchForeign > 0 {
 		r.addForeign(*benchForeign)
@@ -141,7 +140,7 @@ func (r *benchRig) stop() {
 }
 
 func benchCluster() *cephv1.CephCluster {
-	return &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: benchNamespace}}
+	return &cephv1.CephCluster{Name: "rook-ceph", Namespace: benchNamespace}
 }
 
 // create creates the CephCluster, and waits until it is Ready with this many OSDs.
@@ -150,7 +149,7 @@ func (r *benchRig) create(osds int) {
 	cl.Spec = cephv1.ClusterSpec{
 		CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook",
 		Mon: cephv1.MonSpec{Count: 3}, Mgr: cephv1.MgrSpec{Count: 2}, Dashboard: cephv1.DashboardSpec{Enabled: true, SSL: true},
-		Storage:              cephv1.StorageScopeSpec{UseAllNodes: true, Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}},
+		Storage:              cephv1.StorageScopeSpec{UseAllNodes: true, Selection: cephv1.Selection{UseAllDevices: new(true)}},
 		DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: true},
 	}
 	r.must(r.c.Create(r.Context(), cl))

@@ -102,13 +102,13 @@ func TestOnlyAnOperatorWithRightsCounts(t *testing.T) {
 	own, managed, elsewhere := server.Namespace(t), server.Namespace(t), server.Namespace(t)
 	c := server.Client(t, scheme())
 
-	rook := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: elsewhere, Name: former.RookDeployment}}
+	rook := &appsv1.Deployment{Namespace: elsewhere, Name: former.RookDeployment}
 	labels := map[string]string{"app": rook.Name}
 	rook.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 	rook.Spec.Template.Labels = labels
 	rook.Spec.Template.Spec = corev1.PodSpec{ServiceAccountName: "rook", Containers: []corev1.Container{{Name: "c", Image: "i", Args: []string{"ceph", "operator"}}}}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: elsewhere, Name: "rook", Labels: labels}, Spec: rook.Spec.Template.Spec}
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: managed, Name: "a"}, Spec: cephv1.ClusterSpec{External: cephv1.ExternalSpec{Enable: true}}}
+	pod := &corev1.Pod{Namespace: elsewhere, Name: "rook", Labels: labels, Spec: rook.Spec.Template.Spec}
+	cl := &cephv1.CephCluster{Namespace: managed, Name: "a", Spec: cephv1.ClusterSpec{External: cephv1.ExternalSpec{Enable: true}}}
 
 	grant := func(namespace string) {
 		name := metav1.ObjectMeta{Namespace: namespace, Name: "rook"}
@@ -163,13 +163,13 @@ func TestStandsByForARookThatIsTooOld(t *testing.T) {
 			t.Fatal(err)
 		}
 		labels := map[string]string{"app": "rook-ceph-mon", former.VersionLabel: version}
-		mon := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "storage", Name: "rook-ceph-mon-a", Labels: labels}}
+		mon := &appsv1.Deployment{Namespace: "storage", Name: "rook-ceph-mon-a", Labels: labels}
 		if err := store.Client().Create(t.Context(), mon); err != nil {
 			t.Fatal(err)
 		}
 
-		controller := entry{group: groupCeph}
-		controller.Primary = &cephv1.CephCluster{}
+		controller := entry{group: groupCeph,
+			Primary: &cephv1.CephCluster{}}
 		p := &process{live: store.Client(), operator: pods.Operator{Namespace: "storage"}}
 		run, err := p.controllersAllowedToRun(t.Context(), scope{namespaces: []string{"storage"}}, []entry{controller}, func() {})
 		if err != nil || len(run) != wantControllers {
@@ -187,7 +187,7 @@ func TestUnadoptableClusterStopsNoRunningOne(t *testing.T) {
 	}
 	mon := func(namespace, label, value string) *appsv1.Deployment {
 		labels := map[string]string{"app": "rook-ceph-mon", label: value}
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "rook-ceph-mon-a", Labels: labels}}
+		d := &appsv1.Deployment{Namespace: namespace, Name: "rook-ceph-mon-a", Labels: labels}
 		if err := store.Client().Create(t.Context(), d); err != nil {
 			t.Fatal(err)
 		}
@@ -195,8 +195,8 @@ func TestUnadoptableClusterStopsNoRunningOne(t *testing.T) {
 	}
 	running := mon("storage", names.OwnedLabel, "true")
 	tooOld := mon("tenant", former.VersionLabel, "v1.9.0")
-	controller := entry{group: groupCeph}
-	controller.Primary = &cephv1.CephCluster{}
+	controller := entry{group: groupCeph,
+		Primary: &cephv1.CephCluster{}}
 	p := &process{live: store.Client(), operator: pods.Operator{Namespace: "storage"}}
 
 	synctest.Test(t, func(t *testing.T) {
@@ -239,11 +239,11 @@ func TestStandingByForAnUnadoptableCluster(t *testing.T) {
 	t.Setenv(envCurrentOnly, "true")
 
 	labels := map[string]string{"app": "rook-ceph-mon", former.VersionLabel: "v1.9.0"}
-	tooOld := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "rook-ceph-mon-a", Labels: labels}}
+	tooOld := &appsv1.Deployment{Namespace: ns, Name: "rook-ceph-mon-a", Labels: labels}
 	tooOld.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 	tooOld.Spec.Template.Labels = labels
 	tooOld.Spec.Template.Spec.Containers = []corev1.Container{{Name: "mon", Image: "i"}}
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "a"}, Spec: cephv1.ClusterSpec{External: cephv1.ExternalSpec{Enable: true}}}
+	cl := &cephv1.CephCluster{Namespace: ns, Name: "a", Spec: cephv1.ClusterSpec{External: cephv1.ExternalSpec{Enable: true}}}
 	if err := errors.Join(createUntilEnd(t, c, tooOld), createUntilEnd(t, c, cl)); err != nil {
 		t.Fatal(err)
 	}

@@ -99,7 +99,7 @@ func selectControllers(list []entry, words string) ([]entry, error) {
 	}
 
 	want := map[string]bool{}
-	for _, word := range strings.Split(words, ",") {
+	for word := range strings.SplitSeq(words, ",") {
 		word = strings.TrimSpace(word)
 		if word == "" {
 			continue

@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -55,7 +54,7 @@ func TestWithoutCSIKinds(t *testing.T) {
 	const ns = "without-csi"
 	c := server.Client(t, scheme())
 	ctx := t.Context()
-	if err := c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}}); err != nil {
+	if err := c.Create(ctx, &corev1.Namespace{Name: ns}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -102,7 +101,7 @@ func TestWithoutCSIKinds(t *testing.T) {
 	}
 
 	// This profile refers to a connection that does not exist, so its phase becomes Failed once the CSI controllers run.
-	profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: ns}}
+	profile := &csiv1.ClientProfile{Name: "p", Namespace: ns}
 	profile.Spec.CephConnectionRef.Name = "none"
 	if err := c.Create(ctx, profile); err != nil {
 		t.Fatal(err)

@@ -381,19 +381,19 @@ func (p *process) newManager(watched scope) (ctrl.Manager, error) {
 		LeaderElectionReleaseOnCancel:       true,
 
 		// These durations are deliberately too long to be reached. The lease enforces the real ones, through Fence.
-		LeaseDuration: ptr.To(2 * electorDeadline),
-		RenewDeadline: ptr.To(electorDeadline),
-		RetryPeriod:   ptr.To(retryPeriod),
+		LeaseDuration: new(2 * electorDeadline),
+		RenewDeadline: new(electorDeadline),
+		RetryPeriod:   new(retryPeriod),
 
 		// Let running reconciles finish their current effect.
 		GracefulShutdownTimeout: ptr.To(20 * time.Second),
 		Controller: config.Controller{
 			// Sync caches while waiting for the lease, for fast failover.
-			EnableWarmup: ptr.To(true),
+			EnableWarmup: new(true),
 			// This is generous, because a timeout ends the process, and the next process would list everything again.
 			CacheSyncTimeout: 15 * time.Minute,
 			// Names are unique in the controller list, but a restarted manager reuses them.
-			SkipNameValidation: ptr.To(true),
+			SkipNameValidation: new(true),
 		},
 	}
 

@@ -19,7 +19,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -165,7 +164,7 @@ func TestOperator(t *testing.T) {
 	t.Logf("ready after %s", waitReady(t, f))
 
 	cl := &cephv1.CephCluster{
-		ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: ns},
+		Name: "rook-ceph", Namespace: ns,
 		Spec: cephv1.ClusterSpec{
 			CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook",
 			Mon: cephv1.MonSpec{Count: 3},
@@ -231,15 +230,15 @@ func checkMetrics(t *testing.T, c client.Client, ns, address string) {
 
 	// Only the scraper may get /metrics. The stranger has a valid token, and "nobody" sends none.
 	if err := c.Create(t.Context(), &rbacv1.ClusterRole{
-		ObjectMeta: metav1.ObjectMeta{Name: ns + "-metrics"},
-		Rules:      []rbacv1.PolicyRule{{NonResourceURLs: []string{"/metrics"}, Verbs: []string{"get"}}},
+		Name:  ns + "-metrics",
+		Rules: []rbacv1.PolicyRule{{NonResourceURLs: []string{"/metrics"}, Verbs: []string{"get"}}},
 	}); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Create(t.Context(), &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: ns + "-metrics"},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: ns + "-metrics"},
-		Subjects:   []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: ns, Name: "scraper"}},
+		Name:     ns + "-metrics",
+		RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: ns + "-metrics"},
+		Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: ns, Name: "scraper"}},
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -274,7 +273,7 @@ func checkMetrics(t *testing.T, c client.Client, ns, address string) {
 // tokenOf returns a token of a ServiceAccount, which it creates if necessary.
 func tokenOf(t *testing.T, c client.Client, ns, name string) string {
 	t.Helper()
-	sa := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: ns}}
+	sa := &corev1.ServiceAccount{Name: name, Namespace: ns}
 	if err := c.Create(t.Context(), sa); err != nil && !apierrors.IsAlreadyExists(err) {
 		t.Fatal(err)
 	}
@@ -296,8 +295,8 @@ func TestScopeChanges(t *testing.T) {
 	f := testFlags(t, ns)
 
 	cm := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: settings.ConfigMap, Namespace: ns},
-		Data:       map[string]string{envCurrentOnly: "true"},
+		Name: settings.ConfigMap, Namespace: ns,
+		Data: map[string]string{envCurrentOnly: "true"},
 	}
 	if err := c.Create(t.Context(), cm); err != nil {
 		t.Fatal(err)
@@ -306,8 +305,8 @@ func TestScopeChanges(t *testing.T) {
 	waitReady(t, f)
 
 	outside := &cephv1.CephCluster{
-		ObjectMeta: metav1.ObjectMeta{Name: "x", Namespace: other},
-		Spec:       cephv1.ClusterSpec{CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook", Mon: cephv1.MonSpec{Count: 1}},
+		Name: "x", Namespace: other,
+		Spec: cephv1.ClusterSpec{CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook", Mon: cephv1.MonSpec{Count: 1}},
 	}
 	if err := c.Create(t.Context(), outside); err != nil {
 		t.Fatal(err)

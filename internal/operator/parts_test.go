@@ -161,7 +161,7 @@ func TestLogs(t *testing.T) {
 	log.V(10).Info("all")
 
 	var got []string
-	for _, line := range strings.Split(strings.TrimSpace(out.String()), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(out.String()), "\n") {
 		var record map[string]any
 		if err := json.Unmarshal([]byte(line), &record); err != nil {
 			t.Fatalf("%q is not one JSON object: %v", line, err)

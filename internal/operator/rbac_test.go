@@ -91,7 +91,7 @@ func TestDeployedRBAC(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node1", Labels: map[string]string{corev1.LabelHostname: "node1"}}}
+	node := &corev1.Node{Name: "node1", Labels: map[string]string{corev1.LabelHostname: "node1"}}
 	if err := c.Create(ctx, node); err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +112,7 @@ func TestDeployedRBAC(t *testing.T) {
 	t.Logf("ready after %s", waitReady(t, f))
 
 	cl := &cephv1.CephCluster{
-		ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: ns},
+		Name: "rook-ceph", Namespace: ns,
 		Spec: cephv1.ClusterSpec{
 			CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook", Mon: cephv1.MonSpec{Count: 1},
 			Storage: cephv1.StorageScopeSpec{UseAllNodes: true},
@@ -160,7 +160,7 @@ func TestDeployedRBAC(t *testing.T) {
 	if strings.Contains(logged, "restarting the manager") {
 		t.Error("the operator restarted for the same namespaces")
 	}
-	for _, line := range strings.Split(logged, "\n") {
+	for line := range strings.SplitSeq(logged, "\n") {
 		if strings.Contains(strings.ToLower(line), "forbidden") {
 			t.Errorf("the RBAC in deploy/ lacks a permission: %s", line)
 		}
@@ -207,11 +207,9 @@ func completeVersionJob(ctx context.Context, t *testing.T, c client.Client, ns s
 		return c.Get(ctx, types.NamespacedName{Namespace: ns, Name: "rook-ceph-detect-version"}, job)
 	})
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: "detect", Namespace: ns, Labels: job.Spec.Template.Labels,
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: job.Name, UID: job.UID}},
-		},
-		Spec: job.Spec.Template.Spec,
+		Name: "detect", Namespace: ns, Labels: job.Spec.Template.Labels,
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: job.Name, UID: job.UID}},
+		Spec:            job.Spec.Template.Spec,
 	}
 	if err := c.Create(ctx, pod); err != nil {
 		t.Fatal(err)

@@ -82,7 +82,7 @@ func scopeOf(own string, data map[string]string, env func(string) string) scope 
 	}
 
 	list := []string{own}
-	for _, ns := range strings.Split(env(envWatch), ",") {
+	for ns := range strings.SplitSeq(env(envWatch), ",") {
 		ns = strings.TrimSpace(ns)
 		if ns != "" {
 			list = append(list, ns)

@@ -28,7 +28,7 @@ func TestWiderScopeIsFollowedWithoutARestart(t *testing.T) {
 	const own, later = "rook-ceph", "added-later"
 	c, ctx := server.Client(t, scheme()), t.Context()
 	applyFile(t, c, "common.yaml")
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: own, Name: settings.ConfigMap}, Data: map[string]string{envCurrentOnly: "true"}}
+	cm := &corev1.ConfigMap{Namespace: own, Name: settings.ConfigMap, Data: map[string]string{envCurrentOnly: "true"}}
 	if err := cmp.Or(client.IgnoreNotFound(c.Delete(ctx, cm)), c.Create(ctx, cm)); err != nil {
 		t.Fatal(err)
 	}
@@ -41,10 +41,10 @@ func TestWiderScopeIsFollowedWithoutARestart(t *testing.T) {
 	stop := start(t, f)
 	waitReady(t, f)
 
-	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: later, Name: "later.rbd.csi.ceph.com"}}
-	unserved := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: later, Name: "unserved"}}
+	driver := &csiv1.Driver{Namespace: later, Name: "later.rbd.csi.ceph.com"}
+	unserved := &cephv1.CephCluster{Namespace: later, Name: "unserved"}
 	cm.Data[envCurrentOnly] = "false"
-	if err := cmp.Or(c.Update(ctx, cm), c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: later}}), c.Create(ctx, driver), c.Create(ctx, unserved)); err != nil {
+	if err := cmp.Or(c.Update(ctx, cm), c.Create(ctx, &corev1.Namespace{Name: later}), c.Create(ctx, driver), c.Create(ctx, unserved)); err != nil {
 		t.Fatal(err)
 	}
 
@@ -99,7 +99,7 @@ func TestDriversInSecondNamespace(t *testing.T) {
 	const own, second = "rook-ceph", "storage"
 	c, ctx := server.Client(t, scheme()), t.Context()
 	applyFile(t, c, "common.yaml")
-	if err := c.Delete(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: own, Name: settings.ConfigMap}}); client.IgnoreNotFound(err) != nil {
+	if err := c.Delete(ctx, &corev1.ConfigMap{Namespace: own, Name: settings.ConfigMap}); client.IgnoreNotFound(err) != nil {
 		t.Fatal(err)
 	}
 
@@ -107,7 +107,7 @@ func TestDriversInSecondNamespace(t *testing.T) {
 	connection := &csiv1.CephConnection{ObjectMeta: named("former"), Spec: csiv1.CephConnectionSpec{Monitors: []string{"127.0.0.1:1"}}}
 	connection.OwnerReferences = []metav1.OwnerReference{{APIVersion: "csi.ceph.io/v1", Kind: "ClientProfile", Name: "former", UID: "1"}}
 	for _, obj := range []client.Object{
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: second}}, connection, &csiv1.Driver{ObjectMeta: named("second.rbd.csi.ceph.com")},
+		&corev1.Namespace{Name: second}, connection, &csiv1.Driver{ObjectMeta: named("second.rbd.csi.ceph.com")},
 		&corev1.ServiceAccount{ObjectMeta: named("rbd-ctrlplugin-sa")}, &corev1.ServiceAccount{ObjectMeta: named("rbd-nodeplugin-sa")},
 	} {
 		if err := c.Create(ctx, obj); err != nil {

@@ -76,8 +76,8 @@ func firstTellingLine(log *lockedBuffer) string {
 // newCluster creates a CephCluster in the operator's namespace, until the test ends.
 func newCluster(t *testing.T, c client.Client) *cephv1.CephCluster {
 	cl := &cephv1.CephCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: operatorNamespace, Name: "rook-ceph"},
-		Spec:       cephv1.ClusterSpec{CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook", Mon: cephv1.MonSpec{Count: 1}},
+		Namespace: operatorNamespace, Name: "rook-ceph",
+		Spec: cephv1.ClusterSpec{CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook", Mon: cephv1.MonSpec{Count: 1}},
 	}
 	applyFile(t, c, "common.yaml")
 	if err := createUntilEnd(t, c, cl); err != nil {
@@ -145,8 +145,8 @@ func TestTenantObjectCannotStopOtherClaims(t *testing.T) {
 	log := runDeployed(t, c)
 	newClaimGetsPhase := func(name string) bool {
 		obc := &bucketv1alpha1.ObjectBucketClaim{
-			ObjectMeta: metav1.ObjectMeta{Namespace: server.Namespace(t), Name: name},
-			Spec:       bucketv1alpha1.ObjectBucketClaimSpec{StorageClassName: "none", GenerateBucketName: name},
+			Namespace: server.Namespace(t), Name: name,
+			Spec: bucketv1alpha1.ObjectBucketClaimSpec{StorageClassName: "none", GenerateBucketName: name},
 		}
 		if err := createUntilEnd(t, c, obc); err != nil {
 			t.Fatal(err)
@@ -177,7 +177,7 @@ func TestTenantDeploymentIsNoFormerOperator(t *testing.T) {
 	}
 
 	labels := map[string]string{"a": "b"}
-	decoy := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: server.Namespace(t), Name: "rook-ceph-operator"}, Spec: appsv1.DeploymentSpec{
+	decoy := &appsv1.Deployment{Namespace: server.Namespace(t), Name: "rook-ceph-operator", Spec: appsv1.DeploymentSpec{
 		Selector: &metav1.LabelSelector{MatchLabels: labels},
 		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{
 			Containers: []corev1.Container{{Name: "c", Image: "busybox", Args: []string{"echo", "ceph", "operator"}}},

@@ -31,7 +31,7 @@ func TestTenantsOutsideTheScope(t *testing.T) {
 	applyFile(t, c, "common.yaml")
 	applyFile(t, c, "bucket-claims.yaml")
 	defer func() {
-		_ = c.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-object-bucket"}}) // other tests run without it
+		_ = c.Delete(ctx, &rbacv1.ClusterRoleBinding{Name: "rook-ceph-object-bucket"}) // other tests run without it
 	}()
 	gateway := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(*httputil.ProxyRequest) {}, Transport: rgwtest.NewGateway("admin", "a", "s")})
 	defer gateway.Close()

@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
@@ -108,7 +107,7 @@ func TestUnreadableObjectsAffectOnlyThemselves(t *testing.T) {
 
 	// The broken objects exist before the operator starts.
 	for _, name := range []string{ns, "tenant"} {
-		check(c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+		check(c.Create(ctx, &corev1.Namespace{Name: name}))
 	}
 	for _, obj := range broken {
 		check(c.Create(ctx, obj.DeepCopy()))

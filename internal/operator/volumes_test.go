@@ -9,7 +9,6 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -23,7 +22,7 @@ import (
 // createVolume creates a PersistentVolume of the class "undelete", with an annotation that the operator must keep.
 func createVolume(t *testing.T, c client.Client, name, driver string) *corev1.PersistentVolume {
 	t.Helper()
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"other": "kept"}}, Spec: corev1.PersistentVolumeSpec{
+	pv := &corev1.PersistentVolume{Name: name, Annotations: map[string]string{"other": "kept"}, Spec: corev1.PersistentVolumeSpec{
 		Capacity:    corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
 		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: "undelete",
 		PersistentVolumeSource:        corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: driver, VolumeHandle: name}},
@@ -64,15 +63,14 @@ func TestRetention(t *testing.T) {
 	c, ctx := server.Client(t, scheme()), t.Context()
 	applyFile(t, c, "common.yaml")
 	applyFile(t, c, "undelete.yaml")
-	class := &storagev1.StorageClass{Provisioner: "x.rbd.csi.ceph.com", ObjectMeta: metav1.ObjectMeta{
-		Name: "undelete", Annotations: map[string]string{names.KeepDeletedAnnotation: "1s"},
-	}}
+	class := &storagev1.StorageClass{Provisioner: "x.rbd.csi.ceph.com",
+		Name: "undelete", Annotations: map[string]string{names.KeepDeletedAnnotation: "1s"}}
 	if err := c.Create(ctx, class); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { // other tests run without them
 		_ = c.Delete(ctx, class)
-		_ = c.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "castellan-undelete"}})
+		_ = c.Delete(ctx, &rbacv1.ClusterRoleBinding{Name: "castellan-undelete"})
 	}()
 	expiring := createVolume(t, c, "expiring", class.Provisioner)
 	keptByUser := createVolume(t, c, "applied", class.Provisioner)
@@ -95,7 +93,7 @@ func TestRetention(t *testing.T) {
 
 	pvcs := map[string]*corev1.PersistentVolumeClaim{}
 	for _, pv := range []*corev1.PersistentVolume{expiring, keptByUser} {
-		pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: pv.Name}, Spec: corev1.PersistentVolumeClaimSpec{
+		pvc := &corev1.PersistentVolumeClaim{Namespace: "default", Name: pv.Name, Spec: corev1.PersistentVolumeClaimSpec{
 			VolumeName: pv.Name, AccessModes: pv.Spec.AccessModes, Resources: corev1.VolumeResourceRequirements{Requests: pv.Spec.Capacity},
 		}}
 		if err := c.Create(ctx, pvc); err != nil {

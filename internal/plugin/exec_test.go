@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/castellan-storage/castellan/internal/names"
@@ -14,7 +13,7 @@ import (
 // with any labels, so such a pod must neither redirect the plugin to another namespace nor pass for the operator.
 func TestMirrorPodIsNotTheOperator(t *testing.T) {
 	pod := func(namespace, name string, labels map[string]string) *corev1.Pod {
-		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: labels}}
+		p := &corev1.Pod{Namespace: namespace, Name: name, Labels: labels}
 		p.Status.Phase = corev1.PodRunning
 		return p
 	}

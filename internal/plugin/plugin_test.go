@@ -4,15 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
 // chooseCluster returns the one cluster that the target can mean, or an error that says which there are.
 func TestChoose(t *testing.T) {
 	cluster := func(namespace, name string) cephv1.CephCluster {
-		return cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		return cephv1.CephCluster{Namespace: namespace, Name: name}
 	}
 	one := []cephv1.CephCluster{cluster("b", "x")}
 	two := []cephv1.CephCluster{cluster("b", "x"), cluster("a", "y")}

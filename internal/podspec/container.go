@@ -93,7 +93,7 @@ func resourceEnv(name, res string) corev1.EnvVar {
 
 func secretEnv(name, secret, key string) corev1.EnvVar {
 	return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
-		LocalObjectReference: corev1.LocalObjectReference{Name: secret}, Key: key,
+		Name: secret, Key: key,
 	}}}
 }
 

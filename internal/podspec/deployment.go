@@ -111,7 +111,7 @@ func Deployment(cluster Cluster, daemon Daemon, pod corev1.PodSpec, user User) *
 	// The kernel drops signals that PID 1 has no handler for, and Ceph daemons install handlers
 	// late in startup. As PID 1, a daemon stopped during startup would run until it is killed
 	// after the 30 s grace period.
-	pod.ShareProcessNamespace = ptr.To(true)
+	pod.ShareProcessNamespace = new(true)
 
 	if daemon.Type == names.Mon || daemon.Type == names.OSD || daemon.Type == names.Exporter || daemon.Type == names.CrashCollector {
 		tolerateFence(&pod)
@@ -137,11 +137,9 @@ func Deployment(cluster Cluster, daemon Daemon, pod corev1.PodSpec, user User) *
 	}
 
 	return &appsv1.Deployment{
-		TypeMeta: metav1.TypeMeta{APIVersion: "apps/v1", Kind: "Deployment"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name: daemon.Name, Namespace: cluster.Namespace, Labels: labels, Annotations: userAnnotations,
-			OwnerReferences: owners(cluster),
-		},
+		APIVersion: "apps/v1", Kind: "Deployment",
+		Name: daemon.Name, Namespace: cluster.Namespace, Labels: labels, Annotations: userAnnotations,
+		OwnerReferences: owners(cluster),
 		Spec: appsv1.DeploymentSpec{
 			Replicas:             ptr.To[int32](1),
 			RevisionHistoryLimit: cluster.RevisionHistoryLimit,
@@ -163,7 +161,7 @@ func owners(c Cluster) []metav1.OwnerReference {
 // child's.
 func ChildOwners(kind string, child metav1.Object) []metav1.OwnerReference {
 	return []metav1.OwnerReference{{
-		APIVersion: cephv1.SchemeGroupVersion.String(), Kind: kind, Name: child.GetName(), UID: child.GetUID(), Controller: ptr.To(true),
+		APIVersion: cephv1.SchemeGroupVersion.String(), Kind: kind, Name: child.GetName(), UID: child.GetUID(), Controller: new(true),
 	}}
 }
 

@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/utils/ptr"
 )
 
 const logDir = "/var/log/ceph"
@@ -31,7 +30,7 @@ func addLogCollector(pod *corev1.PodSpec, cluster Cluster, daemon Daemon) {
 
 	security := DaemonSecurityContext(cluster)
 	if security.Privileged == nil || !*security.Privileged {
-		security.ReadOnlyRootFilesystem = ptr.To(true)
+		security.ReadOnlyRootFilesystem = new(true)
 	}
 
 	pod.Containers = append(pod.Containers, corev1.Container{

@@ -5,7 +5,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
@@ -83,6 +82,6 @@ func AddUnreachableToleration(pod *corev1.PodSpec, c Cluster) {
 	}
 
 	pod.Tolerations = append(pod.Tolerations, corev1.Toleration{
-		Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: ptr.To(c.UnreachableSeconds),
+		Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: new(c.UnreachableSeconds),
 	})
 }

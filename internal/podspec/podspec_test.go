@@ -258,7 +258,7 @@ func TestBindFlags(t *testing.T) {
 
 func TestOverride(t *testing.T) {
 	defaultProbe := &corev1.Probe{
-		ProbeHandler:  corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{Bin, "probe", "mgr", "a"}}},
+		Exec:          &corev1.ExecAction{Command: []string{Bin, "probe", "mgr", "a"}},
 		PeriodSeconds: 10, TimeoutSeconds: 5, FailureThreshold: 3,
 	}
 

@@ -12,13 +12,13 @@ const nobody int64 = 65532
 // and no write access to the image's files.
 func RestrictedSecurityContext(c Cluster) *corev1.SecurityContext {
 	if c.Privileged {
-		return &corev1.SecurityContext{Privileged: ptr.To(true)}
+		return &corev1.SecurityContext{Privileged: new(true)}
 	}
 	security := withCapabilities()
-	security.RunAsUser = ptr.To(nobody)
-	security.RunAsGroup = ptr.To(nobody)
-	security.RunAsNonRoot = ptr.To(true)
-	security.ReadOnlyRootFilesystem = ptr.To(true)
+	security.RunAsUser = new(nobody)
+	security.RunAsGroup = new(nobody)
+	security.RunAsNonRoot = new(true)
+	security.ReadOnlyRootFilesystem = new(true)
 	return security
 }
 
@@ -26,15 +26,15 @@ func RestrictedSecurityContext(c Cluster) *corev1.SecurityContext {
 // starts as root, with only the capabilities needed to own Ceph's directories and drop privileges.
 func DaemonSecurityContext(c Cluster) *corev1.SecurityContext {
 	if c.Privileged {
-		return &corev1.SecurityContext{Privileged: ptr.To(true)}
+		return &corev1.SecurityContext{Privileged: new(true)}
 	}
 	if c.CephUID == 0 {
 		return ChownSecurityContext(c)
 	}
 	security := withCapabilities()
-	security.RunAsUser = ptr.To(c.CephUID)
-	security.RunAsGroup = ptr.To(c.CephUID)
-	security.RunAsNonRoot = ptr.To(true)
+	security.RunAsUser = new(c.CephUID)
+	security.RunAsGroup = new(c.CephUID)
+	security.RunAsNonRoot = new(true)
 	return security
 }
 
@@ -42,7 +42,7 @@ func DaemonSecurityContext(c Cluster) *corev1.SecurityContext {
 // ceph user.
 func ChownSecurityContext(c Cluster) *corev1.SecurityContext {
 	if c.Privileged {
-		return &corev1.SecurityContext{Privileged: ptr.To(true)}
+		return &corev1.SecurityContext{Privileged: new(true)}
 	}
 	security := withCapabilities("CHOWN", "DAC_OVERRIDE", "FOWNER", "SETGID", "SETUID")
 	security.RunAsUser = ptr.To[int64](0)
@@ -53,8 +53,8 @@ func ChownSecurityContext(c Cluster) *corev1.SecurityContext {
 // withCapabilities returns a security context with exactly the given capabilities.
 func withCapabilities(add ...corev1.Capability) *corev1.SecurityContext {
 	return &corev1.SecurityContext{
-		Privileged:               ptr.To(false),
-		AllowPrivilegeEscalation: ptr.To(false),
+		Privileged:               new(false),
+		AllowPrivilegeEscalation: new(false),
 		Capabilities:             &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}, Add: add},
 		SeccompProfile:           &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 	}

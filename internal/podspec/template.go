@@ -10,7 +10,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -27,9 +26,9 @@ func Template(labels map[string]string, pod corev1.PodSpec, user User) corev1.Po
 	}
 
 	// Pods that use the Kubernetes API must opt in to a token.
-	pod.AutomountServiceAccountToken = cmp.Or(pod.AutomountServiceAccountToken, ptr.To(false))
+	pod.AutomountServiceAccountToken = cmp.Or(pod.AutomountServiceAccountToken, new(false))
 	// Nothing reads the variables for Services, and they depend on when the pod started.
-	pod.EnableServiceLinks = ptr.To(false)
+	pod.EnableServiceLinks = new(false)
 
 	for i := range pod.InitContainers {
 		// A ResourceQuota and the Guaranteed QoS class need resources on every container. Init
@@ -67,15 +66,13 @@ func completeContainer(c *corev1.Container) {
 func Job(c Cluster, name string, labels map[string]string, pod corev1.PodSpec, u User, retries int32, deadline time.Duration) *batchv1.Job {
 	template := Template(labels, pod, u)
 	job := &batchv1.Job{
-		TypeMeta: metav1.TypeMeta{APIVersion: "batch/v1", Kind: "Job"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name: name, Namespace: c.Namespace, Labels: maps.Clone(template.Labels), Annotations: maps.Clone(template.Annotations), OwnerReferences: owners(c),
-		},
+		APIVersion: "batch/v1", Kind: "Job",
+		Name: name, Namespace: c.Namespace, Labels: maps.Clone(template.Labels), Annotations: maps.Clone(template.Annotations), OwnerReferences: owners(c),
 		Spec: batchv1.JobSpec{BackoffLimit: &retries, Template: template},
 	}
 	job.Annotations[names.PodSettingsAnnotation] = u.hash(c)
 	if deadline > 0 {
-		job.Spec.ActiveDeadlineSeconds = ptr.To(int64(deadline.Seconds()))
+		job.Spec.ActiveDeadlineSeconds = new(int64(deadline.Seconds()))
 	}
 	return job
 }

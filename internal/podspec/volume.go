@@ -15,8 +15,8 @@ func (c Cluster) GatewaySockets() string { return c.DataDir + "/" + c.Namespace 
 func Volumes(cluster Cluster, daemon Daemon) []corev1.Volume {
 	host := func(name, path string) corev1.Volume {
 		return corev1.Volume{
-			Name:         name,
-			VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}},
+			Name:     name,
+			HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)},
 		}
 	}
 
@@ -27,7 +27,7 @@ func Volumes(cluster Cluster, daemon Daemon) []corev1.Volume {
 
 	volumes := []corev1.Volume{
 		ConfigVolume(),
-		{Name: VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+		{Name: VolumeBin, EmptyDir: &corev1.EmptyDirVolumeSource{}},
 		host(VolumeSockets, sockets),
 		host(VolumeLog, cluster.DataDir+"/"+cluster.Namespace+"/log"),
 		host(VolumeCrash, cluster.DataDir+"/"+cluster.Namespace+"/crash"),
@@ -48,20 +48,20 @@ func Volumes(cluster Cluster, daemon Daemon) []corev1.Volume {
 
 // ConfigVolume is the user's ceph.conf.
 func ConfigVolume() corev1.Volume {
-	return corev1.Volume{Name: VolumeConfig, VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{
+	return corev1.Volume{Name: VolumeConfig, Projected: &corev1.ProjectedVolumeSource{
 		DefaultMode: ptr.To[int32](0o644),
 		Sources: []corev1.VolumeProjection{{ConfigMap: &corev1.ConfigMapProjection{
-			LocalObjectReference: corev1.LocalObjectReference{Name: ConfigOverride},
-			Items:                []corev1.KeyToPath{{Key: "config", Path: "ceph.conf", Mode: ptr.To[int32](0o444)}},
+			Name:  ConfigOverride,
+			Items: []corev1.KeyToPath{{Key: "config", Path: "ceph.conf", Mode: ptr.To[int32](0o444)}},
 		}}},
-	}}}
+	}}
 }
 
 // KeyringVolume is a Secret with a keyring in it.
 func KeyringVolume(secret string) corev1.Volume {
 	return corev1.Volume{
-		Name:         VolumeKeyring,
-		VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret, DefaultMode: ptr.To[int32](0o444)}},
+		Name:   VolumeKeyring,
+		Secret: &corev1.SecretVolumeSource{SecretName: secret, DefaultMode: ptr.To[int32](0o444)},
 	}
 }
 

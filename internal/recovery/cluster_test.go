@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -18,7 +16,7 @@ func TestNoRepairNamesCommandsThatExist(t *testing.T) {
 		downtime.RestoreCommand:          "`restore FILE` is unfinished: run it again, or run `restore cancel FILE`",
 		downtime.RestoreFromDisksCommand: "`restore` is unfinished: run it again, or run `restore cancel`",
 	} {
-		cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{names.MonRepairAnnotation: annotation}}}
+		cluster := &cephv1.CephCluster{Annotations: map[string]string{names.MonRepairAnnotation: annotation}}
 
 		if err := NoRepair(cluster); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("with %q, the error is %v, want it to contain %q", annotation, err, want)

@@ -152,8 +152,8 @@ func TestEverySettingIsUsed(t *testing.T) {
 	}
 
 	for _, typ := range []reflect.Type{reflect.TypeFor[Settings](), reflect.TypeFor[Discover]()} {
-		for i := range typ.NumField() {
-			if name := typ.Field(i).Name; !used[name] {
+		for field := range typ.Fields() {
+			if name := field.Name; !used[name] {
 				t.Errorf("%s.%s is read from the ConfigMap and used nowhere", typ.Name(), name)
 			}
 		}

@@ -77,7 +77,7 @@ esac`})
 		t.Fatal(err)
 	}
 	var verbs []string
-	for _, l := range strings.Split(strings.TrimSpace(string(b)), "\n") {
+	for l := range strings.SplitSeq(strings.TrimSpace(string(b)), "\n") {
 		f := strings.Fields(l)
 		for i, w := range f {
 			if w == "install" || w == "update" {

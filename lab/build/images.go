@@ -170,7 +170,7 @@ func applets(ctx context.Context, j *job, root string) error {
 	if err != nil {
 		return fmt.Errorf("running the test image's busybox: %w", err)
 	}
-	for _, name := range strings.Fields(list) {
+	for name := range strings.FieldsSeq(list) {
 		if name == "busybox" {
 			continue
 		}

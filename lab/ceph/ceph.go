@@ -439,15 +439,15 @@ func withoutSettings(manifest []byte) []byte {
 func useImages(manifest []byte) []byte {
 	lines := strings.Split(string(manifest), "\n")
 	for i, line := range lines {
-		at := strings.Index(line, "image:")
-		if at < 0 || strings.Contains(line[:at], "#") {
+		before, _, ok := strings.Cut(line, "image:")
+		if !ok || strings.Contains(before, "#") {
 			continue
 		}
 		image := OperatorImage
 		if strings.Contains(line, "quay.io/ceph/ceph") {
 			image = build.ImageCeph
 		}
-		lines[i] = line[:at] + "image: " + image
+		lines[i] = before + "image: " + image
 	}
 	return []byte(strings.Join(lines, "\n"))
 }

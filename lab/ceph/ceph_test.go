@@ -103,7 +103,7 @@ func TestPatched(t *testing.T) {
 func TestComplete(t *testing.T) {
 	two := int32(2)
 	done := appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Generation: 3},
+		Generation: 3,
 		Spec:       appsv1.DeploymentSpec{Replicas: &two},
 		Status:     appsv1.DeploymentStatus{ObservedGeneration: 3, Replicas: 2, UpdatedReplicas: 2, AvailableReplicas: 2},
 	}
@@ -137,7 +137,7 @@ func TestDecode(t *testing.T) {
 
 func TestRunningPod(t *testing.T) {
 	pod := func(name string, phase corev1.PodPhase, ready corev1.ConditionStatus) corev1.Pod {
-		return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.PodStatus{
+		return corev1.Pod{Name: name, Status: corev1.PodStatus{
 			Phase: phase, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}},
 		}}
 	}

@@ -11,7 +11,7 @@ import (
 
 // step returns a pod at one stage of its startup.
 func step(name, app string, made time.Time, init, main corev1.ContainerState) *corev1.Pod {
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(made), Labels: map[string]string{"app": app}}}
+	p := &corev1.Pod{Name: name, CreationTimestamp: metav1.NewTime(made), Labels: map[string]string{"app": app}}
 	p.Status.InitContainerStatuses = []corev1.ContainerStatus{{Name: "activate", State: init}}
 	p.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "osd", State: main, Ready: main.Running != nil}, {Name: "log-collector"}}
 	return p

@@ -218,16 +218,15 @@ type PVC struct{ Namespace, Name string }
 // its working directory.
 func (p PVC) Pod(name, node string, command ...string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: name, Labels: map[string]string{"app": "volume-test"}},
+		Namespace: p.Namespace, Name: name, Labels: map[string]string{"app": "volume-test"},
 		Spec: corev1.PodSpec{
 			NodeName: node, RestartPolicy: corev1.RestartPolicyNever,
 			Containers: []corev1.Container{{
 				Name: "main", Image: DriverImage, Command: command, WorkingDir: "/data",
 				VolumeMounts: []corev1.VolumeMount{{Name: "data", MountPath: "/data"}},
 			}},
-			Volumes: []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{
-				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: p.Name},
-			}}},
+			Volumes: []corev1.Volume{{Name: "data",
+				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: p.Name}}},
 		},
 	}
 }

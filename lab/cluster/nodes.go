@@ -326,7 +326,7 @@ func (s *supervisor) plugIn(n *labNode, size int64, slot int) (disk.Disk, error)
 			return disk.Disk{}, fmt.Errorf("slot %d of %s holds disk %s", slot, n.plan.Name, d.Serial)
 		}
 	}
-	p := &plugged{Disk: disk.Disk{Slot: slot, Serial: disk.NewSerial(), Size: size}}
+	p := &plugged{Slot: slot, Serial: disk.NewSerial(), Size: size}
 	dir := filepath.Join(nodeDir(s.dir, n.plan.Name), "disks")
 	p.image = filepath.Join(dir, p.Serial+".img")
 	if err := makeSparse(p.image, size); err != nil {

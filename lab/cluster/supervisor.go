@@ -171,7 +171,7 @@ func (s *supervisor) prepare() error {
 	}
 	s.api, err = corev1client.NewForConfig(&rest.Config{
 		Host: serverURL(s.Port), Timeout: 10 * time.Second, QPS: -1,
-		TLSClientConfig: rest.TLSClientConfig{CAData: s.ids.ca.Cert, CertData: s.ids.admin.Cert, KeyData: s.ids.admin.Key},
+		CAData: s.ids.ca.Cert, CertData: s.ids.admin.Cert, KeyData: s.ids.admin.Key,
 	})
 	if err != nil {
 		return err

@@ -215,8 +215,7 @@ func TestUpKilled(t *testing.T) {
 // Killing the supervisor kills the whole lab. Down removes the rest and is idempotent.
 func TestDownAfterCrash(t *testing.T) {
 	dir := fakeBuild(t, nil)
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
+	ctx := t.Context()
 	done := make(chan error, 1)
 	go func() {
 		_, err := Up(ctx, fakeOptions(dir), func(string) {})

@@ -46,8 +46,7 @@ func TestErrorIncludesCause(t *testing.T) {
 			if err == nil || err.Error() != tt.want {
 				t.Errorf("error %v, want %s", err, tt.want)
 			}
-			var exit *exec.ExitError
-			if !errors.As(err, &exit) {
+			if _, ok := errors.AsType[*exec.ExitError](err); !ok {
 				t.Errorf("the exit code is lost in %T", err)
 			}
 		})

@@ -431,7 +431,7 @@ func (d defaults) runOnBucket(t *testing.T, namespace, node, script string) stri
   -H x-amz-content-sha256:UNSIGNED-PAYLOAD "$BUCKET_HOST:$BUCKET_PORT/$BUCKET_NAME/object" "$@"; }; `
 	bucket := corev1.LocalObjectReference{Name: "bucket"}
 	out, err := d.ceph.RunPod(stepContext(t), &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: uniqueName("s3")},
+		Namespace: namespace, Name: uniqueName("s3"),
 		Spec: corev1.PodSpec{NodeName: node, RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{
 			Name: "main", Image: build.ImageCeph, Command: []string{"bash", "-eo", "pipefail", "-c", s3 + script},
 			EnvFrom: []corev1.EnvFromSource{

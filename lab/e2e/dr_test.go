@@ -264,7 +264,7 @@ func (d *drill) testAbort(t *testing.T) {
 	if now := connected(nil); now.children != before.children || now.childFaults != before.childFaults {
 		t.Errorf("the operator has started processes in its steady state: %+v, then %+v", before, now)
 	}
-	for _, pid := range strings.Fields(before.children) {
+	for pid := range strings.FieldsSeq(before.children) {
 		child, err := readProcess("/proc/" + pid)
 		noError(t, err)
 		memory(t, "dr/peer-connection", child)
@@ -298,7 +298,7 @@ func (d *drill) protect(t *testing.T) {
 // restore binds a PVC to a copy of the volume's PersistentVolume that uses the secondary cluster.
 func (d *drill) restore(t *testing.T, name, handle string) ceph.PVC {
 	t.Helper()
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: d.pvc.Namespace + "-" + name}, Spec: *d.pv.Spec.DeepCopy()}
+	pv := &corev1.PersistentVolume{Name: d.pvc.Namespace + "-" + name, Spec: *d.pv.Spec.DeepCopy()}
 	pv.Spec.ClaimRef, pv.Spec.PersistentVolumeReclaimPolicy = nil, corev1.PersistentVolumeReclaimRetain
 	csi := pv.Spec.CSI
 	csi.VolumeHandle, csi.VolumeAttributes["clusterID"] = handle, ceph.Namespace

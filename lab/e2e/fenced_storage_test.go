@@ -83,7 +83,7 @@ func (a *application) makeVictimAStorageNode(t *testing.T) {
 
 	a.patch(t, `{"metadata":{"annotations":{"castellan.ceph.io/rescan":"victim"}},"spec":{"mon":{"count":3}}}`)
 	a.kubectl(t, "patch", "cephblockpool/replicapool", "--type=merge", "-p", `{"spec":{"failureDomain":"host","replicated":{"size":3}}}`)
-	for _, pool := range strings.Fields(string(a.tool(t, "ceph", "osd", "pool", "ls"))) {
+	for pool := range strings.FieldsSeq(string(a.tool(t, "ceph", "osd", "pool", "ls"))) {
 		if pool != "replicapool" {
 			a.tool(t, "ceph", "osd", "pool", "set", pool, "size", "3")
 		}

@@ -88,7 +88,7 @@ func (u containerUse) withCgroup(dir string) containerUse {
 	u.cpu += time.Duration(number("cpuacct.usage", "")) + time.Duration(number("cpu.stat", "usage_usec "))*time.Microsecond
 
 	pids, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
-	for _, pid := range strings.Fields(string(pids)) {
+	for pid := range strings.FieldsSeq(string(pids)) {
 		program, _ := os.ReadFile("/proc/" + pid + "/comm")
 		if slices.Contains(cephPrograms, string(bytes.TrimSpace(program))) {
 			u.daemon, _ = readProcess("/proc/" + pid)

@@ -205,7 +205,7 @@ func testInvalidFirstCluster(t *testing.T, c *cluster) {
 		}
 		c.refused(t, e.name, u.Object["spec"], e.why)
 		for _, kind := range []string{"deployments", "pods"} {
-			for _, name := range strings.Fields(c.lab.MustKubectl(t, "-n", ceph.Namespace, "get", kind, "-l", "app in (rook-ceph-mon, rook-ceph-mgr, rook-ceph-osd, rook-ceph-osd-prepare)", "-o", "name")) {
+			for name := range strings.FieldsSeq(c.lab.MustKubectl(t, "-n", ceph.Namespace, "get", kind, "-l", "app in (rook-ceph-mon, rook-ceph-mgr, rook-ceph-osd, rook-ceph-osd-prepare)", "-o", "name")) {
 				t.Errorf("%s: %s was made", e.name, name)
 			}
 		}

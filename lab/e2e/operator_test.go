@@ -130,7 +130,7 @@ func readProcess(dir string) (process, error) {
 	if err != nil {
 		return p, err
 	}
-	for _, line := range strings.Split(string(status), "\n") {
+	for line := range strings.SplitSeq(string(status), "\n") {
 		var kb int64
 		if n, _ := fmt.Sscanf(line, "VmRSS: %d kB", &kb); n == 1 {
 			p.rss = kb << 10
@@ -205,7 +205,7 @@ func (c *cluster) metrics(ctx context.Context) (map[string]float64, error) {
 		return nil, fmt.Errorf("asking for metrics: %s: %s", resp.Status, body)
 	}
 	out := map[string]float64{}
-	for _, line := range strings.Split(string(body), "\n") {
+	for line := range strings.SplitSeq(string(body), "\n") {
 		name, value, ok := cutLast(line, " ")
 		if !ok || strings.HasPrefix(line, "#") {
 			continue
@@ -342,7 +342,7 @@ func (c *cluster) searchSecrets(t *testing.T) {
 	if len(log) < 1000 {
 		t.Fatalf("the operator's log cannot be had: %q", log)
 	}
-	for _, line := range strings.Split(log, "\n") {
+	for line := range strings.SplitSeq(log, "\n") {
 		if panicked.MatchString(line) {
 			t.Errorf("the operator panicked: %s", line)
 			break

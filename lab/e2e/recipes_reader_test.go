@@ -73,7 +73,7 @@ func (c *cluster) followRecipe(t *testing.T, recipe recipe) {
 func (c *cluster) createShopNamespace(t *testing.T) string {
 	for {
 		name := "s0" + strings.ToLower(rand.Text()[:2])
-		_, err := c.lab.Kube().CoreV1().Namespaces().Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
+		_, err := c.lab.Kube().CoreV1().Namespaces().Create(t.Context(), &corev1.Namespace{Name: name}, metav1.CreateOptions{})
 		if !apierrors.IsAlreadyExists(err) {
 			noError(t, err)
 			return name

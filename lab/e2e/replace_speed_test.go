@@ -59,7 +59,7 @@ func (r *replacements) createOSDByHand(t testing.TB, node string) time.Duration 
 	pods := r.lab.Kube().CoreV1().Pods(ceph.Namespace)
 	// The pods have the prepare Job's image, mounts and key, and nothing of castellan-node.
 	start := func(name, script string) {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app": "by-hand"}}, Spec: *job.Spec.Template.Spec.DeepCopy()}
+		pod := &corev1.Pod{Name: name, Labels: map[string]string{"app": "by-hand"}, Spec: *job.Spec.Template.Spec.DeepCopy()}
 		pod.Spec.InitContainers, pod.Spec.TerminationGracePeriodSeconds = nil, new(int64(5))
 		pod.Spec.Containers[0].Command = []string{"bash", "-ec", fmt.Sprintf(`
 printf '[global]\nfsid = %%s\nmon_host = %%s\nosd_crush_update_on_start = false\n' %q "$ROOK_CEPH_MON_HOST" >/etc/ceph/ceph.conf

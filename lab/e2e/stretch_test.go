@@ -202,7 +202,7 @@ func testDataMonReplaced(t *testing.T, c *cluster, zone, node string) {
 	testlab.Until(t, stepTimeout, "the cluster is Ready", c.ready)
 	measured(t, "stretch/data-mon/pause", w.pause(t))
 	measured(t, "stretch/data-mon/writes-verified", w.verify(t))
-	for _, ended := range strings.Fields(c.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pod", "-l", "app=rook-ceph-mon", "-o", "jsonpath={..containerStatuses..finishedAt}")) {
+	for ended := range strings.FieldsSeq(c.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pod", "-l", "app=rook-ceph-mon", "-o", "jsonpath={..containerStatuses..finishedAt}")) {
 		if at, err := time.Parse(time.RFC3339, ended); err != nil || at.After(begun) {
 			t.Errorf("a mon exited at %s", ended)
 		}

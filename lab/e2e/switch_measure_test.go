@@ -290,7 +290,7 @@ func (s *rookSwitch) timeVolumeOn(ctx context.Context, class, node string) (took
 
 func smallPVC(pvc ceph.PVC, class string) *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: pvc.Namespace, Name: pvc.Name},
+		Namespace: pvc.Namespace, Name: pvc.Name,
 		Spec: corev1.PersistentVolumeClaimSpec{
 			StorageClassName: &class,
 			AccessModes:      []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},

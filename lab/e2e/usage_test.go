@@ -149,7 +149,7 @@ func testManyImages(t *testing.T, g volumeGuide) {
 	for i := range claimed {
 		image := fmt.Sprintf("csi-vol-00000000-0000-0000-0000-%012d", i)
 		_, err := volumes.Create(t.Context(), &corev1.PersistentVolume{
-			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("many-", i), Labels: map[string]string{"e2e": "many"}},
+			Name: fmt.Sprint("many-", i), Labels: map[string]string{"e2e": "many"},
 			Spec: corev1.PersistentVolumeSpec{
 				Capacity:    corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
 				AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: "many",

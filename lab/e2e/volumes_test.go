@@ -143,7 +143,7 @@ func (c *cluster) expandPVC(t *testing.T, pvc ceph.PVC) {
 func (c *cluster) checkExpanded(t *testing.T, pvc ceph.PVC, driver string) {
 	t.Helper()
 	pod := c.createExample(t, pvc.Namespace, "pod-"+driver+".yaml")
-	_, err := c.ceph.WaitPod(stepContext(t), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pvc.Namespace, Name: pod}}, corev1.PodRunning)
+	_, err := c.ceph.WaitPod(stepContext(t), &corev1.Pod{Namespace: pvc.Namespace, Name: pod}, corev1.PodRunning)
 	noError(t, err)
 	c.waitForField(t, pvc.Namespace, "pvc/"+pvc.Name, ".status.capacity.storage", "2Gi")
 	var blocks, blockSize int64

@@ -239,11 +239,10 @@ func (g *Guest) unplug(ctx context.Context, d Disk) error {
 	defer cancel()
 	remove := fmt.Sprintf("remove ubd%d", g.rec.number(d.Slot))
 	_, err := g.console(ctx, remove)
-	var refused *mconsole.CommandError
 	if err == nil {
 		return nil
 	}
-	if !errors.As(err, &refused) {
+	if _, ok := errors.AsType[*mconsole.CommandError](err); !ok {
 		return fmt.Errorf("pulling the disk %s: %w", d.Serial, err)
 	}
 	if err := g.client.CutHolders(ctx, d.Name); err != nil {

@@ -119,8 +119,7 @@ func makeTap(r *record, bridge string) error {
 // thread; it is no error when there is none.
 func removeTap(name string) error {
 	link, err := netlink.LinkByName(name)
-	var notFound netlink.LinkNotFoundError
-	if errors.As(err, &notFound) {
+	if _, ok := errors.AsType[netlink.LinkNotFoundError](err); ok {
 		return nil
 	}
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -129,12 +130,8 @@ func merge(base, over Config) Config {
 		base.User = over.User
 	}
 	labels := map[string]string{}
-	for k, v := range base.Labels {
-		labels[k] = v
-	}
-	for k, v := range over.Labels {
-		labels[k] = v
-	}
+	maps.Copy(labels, base.Labels)
+	maps.Copy(labels, over.Labels)
 	if len(labels) > 0 {
 		base.Labels = labels
 	}

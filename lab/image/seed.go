@@ -92,7 +92,7 @@ func copyXattrs(src, dst string) error {
 	if err != nil {
 		return &fs.PathError{Op: "listxattr", Path: src, Err: err}
 	}
-	for _, name := range strings.Split(strings.TrimRight(string(buf[:n]), "\x00"), "\x00") {
+	for name := range strings.SplitSeq(strings.TrimRight(string(buf[:n]), "\x00"), "\x00") {
 		val := make([]byte, 64<<10)
 		n, err := unix.Lgetxattr(src, name, val)
 		if err != nil {

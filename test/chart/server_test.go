@@ -12,7 +12,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -80,7 +79,7 @@ func TestWithAPIServer(t *testing.T) {
 // in returns a copy of a that works in another namespace. It creates the namespace if necessary.
 func (a api) in(t *testing.T, namespace string) api {
 	t.Helper()
-	must(t, client.IgnoreAlreadyExists(a.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})))
+	must(t, client.IgnoreAlreadyExists(a.Create(t.Context(), &corev1.Namespace{Name: namespace})))
 	a.namespace = namespace
 	return a
 }

@@ -15,7 +15,6 @@ import (
 
 	"filippo.io/age"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -45,7 +44,7 @@ func (o *outsideS3) RoundTrip(req *http.Request) (_ *http.Response, err error) {
 
 // backupSettings returns the Secret that configures backups, without its data.
 func (s *simulation) backupSettings() *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "backup"}}
+	return &corev1.Secret{Namespace: s.ns, Name: "backup"}
 }
 
 // scheduleBackups turns on backups to outsideS3.
@@ -96,7 +95,7 @@ func (s *simulation) backupIsCurrent() error {
 	return errors.Join(
 		s.editCluster(s.ctx, func(cl *cephv1.CephCluster) { cl.Spec.Backup = nil }),
 		client.IgnoreNotFound(s.client.Delete(s.ctx, s.backupSettings())),
-		client.IgnoreNotFound(s.client.Delete(s.ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: backup.RecordName}})))
+		client.IgnoreNotFound(s.client.Delete(s.ctx, &corev1.ConfigMap{Namespace: s.ns, Name: backup.RecordName})))
 }
 
 // latestBackup decrypts the backup whose URL the condition BackupCurrent gives.
@@ -185,7 +184,7 @@ func TestBackupsFollowChanges(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := history{
-				shape:  shape{Nodes: 4, OSDs: c.layout, Pool: "size 3"},
+				Nodes: 4, OSDs: c.layout, Pool: "size 3",
 				Order:  1,
 				Events: append([]event{{Kind: "schedule backups", Rounds: 8}}, c.events...),
 			}

@@ -169,7 +169,7 @@ func managePodBudgets(cl *cephv1.CephCluster) { cl.Spec.DisruptionManagement.Man
 
 func uncordon(node int) kittest.Act {
 	return act("uncordon", func(ctx context.Context, f *fixture) error {
-		return f.client.Patch(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.node(node)}}, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"unschedulable":false}}`)))
+		return f.client.Patch(ctx, &corev1.Node{Name: f.node(node)}, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"unschedulable":false}}`)))
 	})
 }
 
@@ -218,7 +218,7 @@ func TestMonRemovalWaitsForAnotherStop(t *testing.T) {
 	grant := act("the plugin is granted mon a, and the count is lowered", func(ctx context.Context, f *fixture) error {
 		cl, err := f.getCluster(ctx)
 		// The creation time of a new object tells the simulated time.
-		clock := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: "clock"}}
+		clock := &corev1.ConfigMap{Namespace: f.ns, Name: "clock"}
 		if err = errors.Join(err, f.client.Create(ctx, clock)); err != nil {
 			return err
 		}

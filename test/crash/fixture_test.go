@@ -31,8 +31,6 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -216,14 +214,14 @@ func (f *fixture) parts() operator.Parts {
 // cluster returns the default CephCluster for scenarios: three mons, two mgrs, and OSDs on all disks of the first nodes.
 func (f *fixture) cluster(nodes int, change ...func(*cephv1.CephCluster)) *cephv1.CephCluster {
 	cl := &cephv1.CephCluster{
-		ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: f.ns},
+		Name: "rook-ceph", Namespace: f.ns,
 		Spec: cephv1.ClusterSpec{
 			CephVersion:     cephv1.CephVersionSpec{Image: oldImage},
 			DataDirHostPath: "/var/lib/rook",
 			Mon:             cephv1.MonSpec{Count: 3},
 			Mgr:             cephv1.MgrSpec{Count: 2},
 			CrashCollector:  cephv1.CrashCollectorSpec{Disable: true},
-			Storage:         cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}},
+			Storage:         cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: new(true)}},
 		},
 	}
 

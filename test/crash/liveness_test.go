@@ -13,7 +13,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -41,7 +40,7 @@ func storyInZones(t *testing.T, of shape, change func(*cephv1.ClusterSpec), pool
 	s.must(s.client.Create(s.ctx, cl), s.idle())
 	s.ceph.SetOption("global", "osd_pool_default_pg_num", "16")
 	for i, p := range pools {
-		s.must(s.client.Create(s.ctx, &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: fmt.Sprint("p", i)}, Spec: p}))
+		s.must(s.client.Create(s.ctx, &cephv1.CephBlockPool{Namespace: s.ns, Name: fmt.Sprint("p", i), Spec: p}))
 	}
 	s.must(s.idle(), s.wait(settle), s.idle(), s.wait(settle), s.idle(), s.healthy())
 	s.write(0)
@@ -211,7 +210,7 @@ func TestSlowMgrDoesNotEndDrains(t *testing.T) {
 	for name, delay := range map[string]time.Duration{"control": 500 * time.Millisecond, "1.1s for each command": 1100 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
 			s := storyOf(t, shape{Nodes: 3, OSDs: "raw", Pool: "size 3"})
-			slow := slowMgr{flakyCeph: flakyCeph{s: s.simulation}, delay: delay, spent: map[time.Time]time.Duration{}}
+			slow := slowMgr{s: s.simulation, delay: delay, spent: map[time.Time]time.Duration{}}
 			slow.Cluster.Cluster, slow.T = s.ceph, t
 			s.connect = func() ceph.Commander { return slow }
 			s.operator.Restart()

@@ -243,7 +243,7 @@ func (s *simulation) followAdviceText(text string, o osd, node string, disk *sim
 		if !strings.Contains(text, "delete it too") {
 			return nil
 		}
-		job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: spec.MakeName(o.id)}}
+		job := &batchv1.Job{Namespace: s.ns, Name: spec.MakeName(o.id)}
 		return client.IgnoreNotFound(s.client.Delete(s.ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground)))
 	}
 
@@ -282,7 +282,7 @@ func TestRealDisksAreReplaced(t *testing.T) {
 			t.Run(osds+"/"+disk.name, func(t *testing.T) {
 				// Order also selects the first disk from the shelf.
 				h := history{
-					shape: shape{Nodes: 3, OSDs: osds + ", " + realDisks, Pool: "size 3"},
+					Nodes: 3, OSDs: osds + ", " + realDisks, Pool: "size 3",
 					Order: uint64(first),
 					Events: []event{
 						{Kind: "dead disk", Pick: unreadable, Rounds: 2},

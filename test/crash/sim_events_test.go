@@ -241,7 +241,7 @@ func (s *simulation) setUnschedulable(node string, on bool) error {
 		s.unschedulable[node] = true
 	}
 	patch := fmt.Appendf(nil, `{"spec":{"unschedulable":%t}}`, on)
-	return s.client.Patch(s.ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}, client.RawPatch(types.MergePatchType, patch))
+	return s.client.Patch(s.ctx, &corev1.Node{Name: node}, client.RawPatch(types.MergePatchType, patch))
 }
 
 // stop asks for a stop of the cluster. In four of five cases the user starts it again after some rounds, often in the middle of the
@@ -410,8 +410,8 @@ func (s *simulation) swap(int) error {
 func (s *simulation) deleteResource(pick int) error {
 	policy := among(pick, metav1.DeletePropagationBackground, metav1.DeletePropagationForeground, metav1.DeletePropagationOrphan)
 	object := among[client.Object](pick/3,
-		&cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "rook-ceph"}},
-		&cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "p"}})
+		&cephv1.CephCluster{Namespace: s.ns, Name: "rook-ceph"},
+		&cephv1.CephBlockPool{Namespace: s.ns, Name: "p"})
 	s.logf("delete %s (%s)", object.GetName(), policy)
 	return client.IgnoreNotFound(s.client.Delete(s.ctx, object, client.PropagationPolicy(policy)))
 }

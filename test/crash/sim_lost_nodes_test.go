@@ -370,7 +370,7 @@ func (s *simulation) endApplications() error {
 
 	err = errors.Join(err, s.client.DeleteAllOf(s.ctx, &storagev1.VolumeAttachment{}), s.apps.DeleteNode(s.ctx, s.appNode()))
 	for _, v := range s.apps.Volumes {
-		err = errors.Join(err, client.IgnoreNotFound(s.client.Delete(s.ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: v.Name}})))
+		err = errors.Join(err, client.IgnoreNotFound(s.client.Delete(s.ctx, &corev1.PersistentVolume{Name: v.Name})))
 	}
 	s.ceph.SetMounts()
 	s.apps = nil
@@ -386,7 +386,7 @@ func withoutAppNodes(nodes []string) []string {
 func TestLostNodeWithAllControllers(t *testing.T) {
 	t.Parallel()
 	h := history{
-		shape: shape{Nodes: 3, OSDs: "raw", Pool: "filesystem"},
+		Nodes: 3, OSDs: "raw", Pool: "filesystem",
 		Lag:   20,
 		Order: 1,
 		Events: []event{

@@ -8,7 +8,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -49,7 +48,7 @@ func (s *simulation) storeMonsOn(class string) error {
 	if class == ownClass {
 		s.monEdits.hasOwnClass = true
 		err := s.client.Create(s.ctx, &storagev1.StorageClass{
-			ObjectMeta: metav1.ObjectMeta{Name: ownClass}, Provisioner: "rook-ceph.rbd.csi.ceph.com", Parameters: map[string]string{"clusterID": s.ns},
+			Name: ownClass, Provisioner: "rook-ceph.rbd.csi.ceph.com", Parameters: map[string]string{"clusterID": s.ns},
 		})
 		if client.IgnoreAlreadyExists(err) != nil {
 			return err
@@ -230,7 +229,7 @@ func (s *simulation) endMonEdits() error {
 	if mustMove && usesHostNetwork(cl) && len(s.nodes()) <= cl.Spec.Mon.Count {
 		err = errors.Join(err, s.switchNetwork(0))
 	}
-	return errors.Join(err, client.IgnoreNotFound(s.client.Delete(s.ctx, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: ownClass}})))
+	return errors.Join(err, client.IgnoreNotFound(s.client.Delete(s.ctx, &storagev1.StorageClass{Name: ownClass})))
 }
 
 // retryMove follows the advice for a move that has failed.
@@ -250,7 +249,7 @@ func (s *simulation) retryMove() error {
 func (s *simulation) requestMove(id string) error {
 	s.logf("move mon %s, as advised", id)
 	s.excused(monMovedByHand)
-	mon := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "rook-ceph-mon-" + id}}
+	mon := &appsv1.Deployment{Namespace: s.ns, Name: "rook-ceph-mon-" + id}
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, names.MoveMonAnnotation)
 	return s.client.Patch(s.ctx, mon, client.RawPatch(types.MergePatchType, patch))
 }

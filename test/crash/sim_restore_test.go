@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -265,7 +264,7 @@ func (a *administrator) Pods(ctx context.Context, namespace string, opts ...clie
 }
 
 func (a *administrator) OperatorPod(context.Context, string) (*corev1.Pod, error) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: a.s.operatorPod.Namespace}}
+	pod := &corev1.Pod{Namespace: a.s.operatorPod.Namespace}
 	pod.Spec.Containers = []corev1.Container{{Name: cli.OperatorName, Image: a.s.operatorPod.Image}}
 	return pod, nil
 }

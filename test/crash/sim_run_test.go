@@ -726,9 +726,9 @@ func (s *simulation) followAdvice() (err error) {
 			continue // only a restore of etcd may make a replacement forget its new OSD
 		}
 
-		var object client.Object = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: configMap}}
+		var object client.Object = &corev1.ConfigMap{Namespace: s.ns, Name: configMap}
 		if configMap == "" {
-			object = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: cmp.Or(osdDeployment, "rook-ceph-mon-"+monID)}}
+			object = &appsv1.Deployment{Namespace: s.ns, Name: cmp.Or(osdDeployment, "rook-ceph-mon-"+monID)}
 		}
 		s.logf("delete %s, as advised", object.GetName())
 		s.excused(cmp.Or(forgottenOSD.when(osdDeployment != ""), updateVouchedFor))

@@ -408,7 +408,7 @@ func (s shape) cluster(f *fixture) *cephv1.CephCluster {
 	case "encrypted":
 		cl.Spec.Storage.Config = map[string]string{"encryptedDevice": "true"}
 	case "PVCs", "encrypted PVCs":
-		data := cephv1.VolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{
+		data := cephv1.VolumeClaimTemplate{Name: "data", Spec: corev1.PersistentVolumeClaimSpec{
 			StorageClassName: new("fast"), VolumeMode: new(corev1.PersistentVolumeBlock),
 			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("10Gi")}},

@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -64,7 +63,7 @@ func (s *simulation) setRetention(retention string) error {
 	s.claims.changes++
 	s.claims.protected = nil
 	s.claims.turnedOff = retention == "off"
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: appClass}, Provisioner: volumes.RBD}
+	class := &storagev1.StorageClass{Name: appClass, Provisioner: volumes.RBD}
 	if retention == "deleted" {
 		return client.IgnoreNotFound(s.client.Delete(s.ctx, class))
 	} else if retention != "off" {
@@ -95,9 +94,9 @@ func (s *simulation) toggleClaim(pick int) error {
 		retain := pick%8 >= 6
 		return s.deleteClaim(pvc, retain)
 	}
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("pv-", s.claims.changes)}}
+	pv := &corev1.PersistentVolume{Name: fmt.Sprint("pv-", s.claims.changes)}
 	s.logf("create PVC %s with %s", key, pv.Name)
-	pvc = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}
+	pvc = &corev1.PersistentVolumeClaim{Namespace: key.Namespace, Name: key.Name}
 	pvc.Spec.VolumeName, s.claims.keepUntil[pv.Name] = pv.Name, forever
 	err = s.client.Create(s.ctx, pvc)
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: volumes.RBD, VolumeAttributes: map[string]string{"clusterID": s.ns, "pool": "p"}}
@@ -265,7 +264,7 @@ func (s *simulation) endClaims() error {
 	}
 	for _, name := range s.claims.retained {
 		delete(s.claims.keepUntil, name)
-		if err := s.client.Delete(s.ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}); client.IgnoreNotFound(err) != nil {
+		if err := s.client.Delete(s.ctx, &corev1.PersistentVolume{Name: name}); client.IgnoreNotFound(err) != nil {
 			return err
 		}
 	}
@@ -281,7 +280,7 @@ func (s *simulation) endClaims() error {
 func TestUndeleteHistory(t *testing.T) {
 	testlevel.Slow(t)
 	log, err := history{
-		shape: shape{Nodes: 3, OSDs: "raw", Pool: "size 3"},
+		Nodes: 3, OSDs: "raw", Pool: "size 3",
 		Lag:   20,
 		Order: 1,
 		Events: []event{

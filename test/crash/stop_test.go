@@ -12,7 +12,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -82,7 +81,7 @@ func TestStopAndStart(t *testing.T) {
 // newStopStory begins a parallel test with four nodes, eight OSDs and the filesystem "fs".
 func newStopStory(t *testing.T) story {
 	t.Parallel()
-	s, err := history{shape: shape{Nodes: 4, OSDs: "raw", Pool: "filesystem"}}.begin(t)
+	s, err := history{Nodes: 4, OSDs: "raw", Pool: "filesystem"}.begin(t)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +117,7 @@ func (s story) shutdownSteps(from int) (list []string) {
 func (s story) attachment() *storagev1.VolumeAttachment {
 	var volumes corev1.PersistentVolumeList
 	s.must(s.client.List(s.ctx, &volumes))
-	return &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Spec: storagev1.VolumeAttachmentSpec{
+	return &storagev1.VolumeAttachment{Name: "a", Spec: storagev1.VolumeAttachmentSpec{
 		NodeName: "worker", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &volumes.Items[0].Name},
 	}}
 }

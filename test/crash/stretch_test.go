@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -41,7 +40,7 @@ func stretched(cl *cephv1.CephCluster) {
 // stretchCluster creates a stretch cluster with useAllNodes, and at the same time the pool "vms" of size 4.
 func stretchCluster(edits ...func(*cephv1.CephCluster)) kittest.Act {
 	return act("create", func(ctx context.Context, f *fixture) error {
-		cl, p := f.cluster(0, stretched), &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: "vms"}}
+		cl, p := f.cluster(0, stretched), &cephv1.CephBlockPool{Namespace: f.ns, Name: "vms"}
 		cl.Spec.Storage.UseAllNodes, p.Spec.Replicated.Size = true, 4
 		for _, edit := range edits {
 			edit(cl)
@@ -158,7 +157,7 @@ func TestStretchNodeInAnotherZone(t *testing.T) {
 	label := func(zone string) kittest.Act {
 		return act("label the first node "+zone, func(ctx context.Context, f *fixture) error {
 			patch := fmt.Appendf(nil, `{"metadata": {"labels": {%q: %q}}}`, corev1.LabelTopologyZone, zone)
-			return f.client.Patch(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.node(1)}}, client.RawPatch(types.MergePatchType, patch))
+			return f.client.Patch(ctx, &corev1.Node{Name: f.node(1)}, client.RawPatch(types.MergePatchType, patch))
 		})
 	}
 	run(t, stretchNodes("stretch"),

@@ -94,7 +94,7 @@ func runExport() error {
 func serveImage(image *rbd.Image) error {
 	root, file := &fs.Inode{}, &imageFile{image: image, released: make(chan struct{})}
 	_, err := fs.Mount(exportDir, root, &fs.Options{
-		MountOptions: fuse.MountOptions{DirectMountStrict: true, AllowOther: true, DisableXAttrs: true},
+		DirectMountStrict: true, AllowOther: true, DisableXAttrs: true,
 		OnAdd: func(ctx context.Context) {
 			root.AddChild(exportFile, root.NewPersistentInode(ctx, file, fs.StableAttr{}), false)
 		},

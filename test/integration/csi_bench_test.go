@@ -66,16 +66,14 @@ func BenchmarkCSIProfiles(b *testing.B) {
 	started := time.Now()
 	var wg sync.WaitGroup
 	for worker := range 10 {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			for i := worker; i < profiles; i += 10 {
 				world.create(
 					world.profile(fmt.Sprintf("p%d", i)),
 					world.replication(fmt.Sprintf("r%d", i), replicationSpec{local: fmt.Sprintf("p%d", i), remote: "remote", pools: []poolMapping{{Name: "rbd", RemoteID: "5"}}}),
 				)
 			}
-		}()
+		})
 	}
 	wg.Wait()
 	creation := time.Since(started)

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -63,11 +62,11 @@ func TestCephCluster(t *testing.T) {
 	cephs.put(world.ns, fakeCeph)
 
 	// Create what a running cluster has: the list of mons, the identity and the CephCluster.
-	mons := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-endpoints", Labels: map[string]string{names.OwnedLabel: "true"}},
+	mons := &corev1.ConfigMap{Name: "rook-ceph-mon-endpoints", Labels: map[string]string{names.OwnedLabel: "true"},
 		Data: map[string]string{"data": "b=10.0.0.2:6789,a=10.0.0.1:6789", "maxMonId": "1"}}
-	world.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: identity.Secret}, Data: map[string][]byte{
+	world.create(&corev1.Secret{Name: identity.Secret, Data: map[string][]byte{
 		"fsid": []byte(fakeCeph.FSID()), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}}, mons)
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "main"}, Spec: cephv1.ClusterSpec{
+	cl := &cephv1.CephCluster{Name: "main", Spec: cephv1.ClusterSpec{
 		CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook", Mon: cephv1.MonSpec{Count: 3}}}
 	world.create(cl)
 	// A patch, because the controllers already write the status.
@@ -140,7 +139,7 @@ func TestCephCluster(t *testing.T) {
 	}
 
 	// A new mon and new mount options reach the record, and also that of a profile that a user made.
-	userProfile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: "mine-" + world.ns, Namespace: operatorNamespace}}
+	userProfile := &csiv1.ClientProfile{Name: "mine-" + world.ns, Namespace: operatorNamespace}
 	userProfile.Spec.CephConnectionRef.Name = world.ns
 	userProfile.Spec.CephFs = &csiv1.CephFsConfigSpec{SubVolumeGroup: "group"}
 	world.create(userProfile)
@@ -155,7 +154,7 @@ func TestCephCluster(t *testing.T) {
 	world.eventually("msgr2", recordHas(world.ns, "10.0.0.1:3300,10.0.0.2:3300,10.0.0.3:3300", "ms_mode=prefer-crc,noatime"))
 
 	// A replication that names a missing pool gets a warning, and is published all the same.
-	r := &csiv1.ClientProfileReplication{ObjectMeta: metav1.ObjectMeta{Name: "to-" + world.ns, Namespace: operatorNamespace}, Spec: csiv1.ClientProfileReplicationSpec{
+	r := &csiv1.ClientProfileReplication{Name: "to-" + world.ns, Namespace: operatorNamespace, Spec: csiv1.ClientProfileReplicationSpec{
 		LocalClientProfile: world.ns, RemoteClientProfile: "far", RBD: &csiv1.RBDReplicationSpec{PoolMapping: []csiv1.PoolMappingSpec{{Name: "rbd", RemoteID: "5"}, {Name: "renamed", RemoteID: "6"}}}}}
 	world.create(r)
 	world.eventually("the warning", func() string {
@@ -189,7 +188,7 @@ func TestCephCluster(t *testing.T) {
 	}
 
 	// Other tests share the operator's namespace.
-	for _, obj := range []client.Object{r, userProfile, &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: world.ns, Namespace: operatorNamespace}}} {
+	for _, obj := range []client.Object{r, userProfile, &csiv1.ClientProfile{Name: world.ns, Namespace: operatorNamespace}} {
 		world.delete(obj)
 	}
 }

@@ -15,7 +15,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -31,14 +30,14 @@ func (world *csiWorld) driver(kind string) *csiv1.Driver {
 	if len(prefix) > 20 {
 		prefix = prefix[len(prefix)-20:]
 	}
-	return &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Name: strings.Trim(prefix, "-") + "." + kind + ".csi.ceph.com", Namespace: world.ns}}
+	return &csiv1.Driver{Name: strings.Trim(prefix, "-") + "." + kind + ".csi.ceph.com", Namespace: world.ns}
 }
 
 // createServiceAccounts creates the service accounts of a driver.
 func (world *csiWorld) createServiceAccounts(kind string) {
 	world.Helper()
 	for _, part := range []string{"ctrlplugin", "nodeplugin"} {
-		world.create(&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "ceph-csi-operator-" + kind + "-" + part + "-sa"}})
+		world.create(&corev1.ServiceAccount{Name: "ceph-csi-operator-" + kind + "-" + part + "-sa"})
 	}
 }
 
@@ -79,7 +78,7 @@ func TestReplicationReportsAnOldDriver(t *testing.T) {
 	world.create(r)
 	world.waitForCondition(r, names.ConditionDriverSupported, metav1.ConditionUnknown, "NoDriver")
 
-	images := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "images"}, Data: map[string]string{layout.ImagePlugin: "cephcsi:v3.17.0"}}
+	images := &corev1.ConfigMap{Name: "images", Data: map[string]string{layout.ImagePlugin: "cephcsi:v3.17.0"}}
 	driver := world.driver("rbd")
 	driver.Spec.ImageSet = &corev1.LocalObjectReference{Name: images.Name}
 	world.createServiceAccounts("rbd")
@@ -125,17 +124,17 @@ func TestDriverLifecycle(t *testing.T) {
 	// Removing an option deletes its objects.
 	update(world, driver, func(driver *csiv1.Driver) {
 		driver.Spec.Liveness = nil
-		driver.Spec.ControllerPlugin = &csiv1.ControllerPluginSpec{HostNetwork: ptr.To(true)}
+		driver.Spec.ControllerPlugin = &csiv1.ControllerPluginSpec{HostNetwork: new(true)}
 	})
-	world.waitUntilGone(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: strings.ReplaceAll(driver.Name, ".", "-") + "-liveness", Namespace: world.ns}})
-	world.waitUntilGone(&networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Name: driver.Name + "-ctrlplugin", Namespace: world.ns}})
+	world.waitUntilGone(&corev1.Service{Name: strings.ReplaceAll(driver.Name, ".", "-") + "-liveness", Namespace: world.ns})
+	world.waitUntilGone(&networkingv1.NetworkPolicy{Name: driver.Name + "-ctrlplugin", Namespace: world.ns})
 
 	// attachRequired of a CSIDriver cannot be changed.
 	csiDriver := &storagev1.CSIDriver{}
 	if err := world.Get(world.Context(), types.NamespacedName{Name: driver.Name}, csiDriver); err != nil {
 		t.Fatal(err)
 	}
-	update(world, driver, func(driver *csiv1.Driver) { driver.Spec.AttachRequired = ptr.To(false) })
+	update(world, driver, func(driver *csiv1.Driver) { driver.Spec.AttachRequired = new(false) })
 	world.eventually("the CSIDriver", func() string {
 		again := &storagev1.CSIDriver{}
 		if err := world.Get(world.Context(), types.NamespacedName{Name: driver.Name}, again); err != nil {
@@ -150,7 +149,7 @@ func TestDriverLifecycle(t *testing.T) {
 	// The CSIDriver is deleted with the Driver.
 	world.delete(driver)
 	world.waitUntilGone(driver)
-	world.waitUntilGone(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: driver.Name}})
+	world.waitUntilGone(&storagev1.CSIDriver{Name: driver.Name})
 }
 
 // TestDriverStrategies goes back and forth between update strategies, whose fields
@@ -161,7 +160,7 @@ func TestDriverStrategies(t *testing.T) {
 	driver := world.driver("cephfs")
 	world.create(driver)
 	for _, s := range []*appsv1.DeploymentStrategy{
-		{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: ptr.To(intstr.FromInt32(0)), MaxUnavailable: ptr.To(intstr.FromInt32(1))}},
+		{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromInt32(0)), MaxUnavailable: new(intstr.FromInt32(1))}},
 		nil,
 		{Type: appsv1.RollingUpdateDeploymentStrategyType},
 		{Type: appsv1.RecreateDeploymentStrategyType},
@@ -200,10 +199,10 @@ func TestDriverStrategies(t *testing.T) {
 func TestDriverDefaultsAndImages(t *testing.T) {
 	world := newCSIWorld(t)
 	world.createServiceAccounts("nfs")
-	operatorConfig := &csiv1.OperatorConfig{ObjectMeta: metav1.ObjectMeta{Name: csiv1.OperatorConfigDefaultName, Namespace: operatorNamespace}}
+	operatorConfig := &csiv1.OperatorConfig{Name: csiv1.OperatorConfigDefaultName, Namespace: operatorNamespace}
 	operatorConfig.Spec.DriverSpecDefaults = &csiv1.DriverSpec{Log: &csiv1.LogSpec{Verbosity: 4}, ImageSet: &corev1.LocalObjectReference{Name: "low"}}
-	defaultImages := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "low", Namespace: operatorNamespace}, Data: map[string]string{"plugin": "low/plugin:1", "resizer": "low/resizer:1"}}
-	driverImages := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "high"}, Data: map[string]string{"plugin": "high/plugin:1"}}
+	defaultImages := &corev1.ConfigMap{Name: "low", Namespace: operatorNamespace, Data: map[string]string{"plugin": "low/plugin:1", "resizer": "low/resizer:1"}}
+	driverImages := &corev1.ConfigMap{Name: "high", Data: map[string]string{"plugin": "high/plugin:1"}}
 	world.create(operatorConfig, driverImages)
 	defer func() {
 		world.delete(operatorConfig)
@@ -231,7 +230,7 @@ func TestDriverDefaultsAndImages(t *testing.T) {
 	world.waitForPodSettings(driver, podSettings{pluginImage: "high/plugin:2", resizerImage: "low/resizer:1", arg: "--v=2"})
 
 	// Any other OperatorConfig is not used.
-	other := &csiv1.OperatorConfig{ObjectMeta: metav1.ObjectMeta{Name: "other"}}
+	other := &csiv1.OperatorConfig{Name: "other"}
 	world.create(other)
 	world.waitForCondition(other, names.ConditionReady, metav1.ConditionFalse, "NotInUse")
 }
@@ -267,7 +266,7 @@ func TestDriverRefused(t *testing.T) {
 		"two.names.xrbd.csi.ceph.com":                   "the name of a Driver must be",
 		strings.Repeat("x", 36) + ".nvmeof.csi.ceph.co": "the name of a Driver must be",
 	} {
-		err := world.Create(world.Context(), &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: world.ns}})
+		err := world.Create(world.Context(), &csiv1.Driver{Name: name, Namespace: world.ns})
 		if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("creating Driver %s: %v, want it invalid with %q", name, err, want)
 		}
@@ -282,7 +281,7 @@ func TestDriverRefused(t *testing.T) {
 		{prefixLength: 40, want: "leaves 52"},
 		{prefixLength: 30, addons: true, want: "leaves 41 with deployCsiAddons"},
 	} {
-		long := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Name: strings.Repeat("x", c.prefixLength) + ".rbd.csi.ceph.com"}, Spec: csiv1.DriverSpec{DeployCsiAddons: ptr.To(c.addons)}}
+		long := &csiv1.Driver{Name: strings.Repeat("x", c.prefixLength) + ".rbd.csi.ceph.com", Spec: csiv1.DriverSpec{DeployCsiAddons: new(c.addons)}}
 		world.create(long)
 		if got := world.waitForCondition(long, names.ConditionReady, metav1.ConditionFalse, "InvalidSpec"); !strings.Contains(got.Message, c.want) {
 			t.Errorf("message = %q, want it to contain %q", got.Message, c.want)
@@ -306,7 +305,7 @@ func TestDriverNameTaken(t *testing.T) {
 	})
 
 	// A Driver of the same name in another namespace gets the CSIDriver only once the first Driver is gone.
-	second := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Name: first.Name}}
+	second := &csiv1.Driver{Name: first.Name}
 	other.createServiceAccounts("rbd")
 	other.create(second)
 	other.waitForCondition(second, names.ConditionReady, metav1.ConditionFalse, csi.ReasonNameTaken)
@@ -325,7 +324,7 @@ func TestDriverNameTaken(t *testing.T) {
 	})
 
 	// A CSIDriver that no Driver has made is neither taken nor deleted.
-	foreign := &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: world.driver("nfs").Name}}
+	foreign := &storagev1.CSIDriver{Name: world.driver("nfs").Name}
 	if err := world.Create(world.Context(), foreign); err != nil {
 		t.Fatal(err)
 	}

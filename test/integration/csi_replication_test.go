@@ -344,17 +344,15 @@ func TestConcurrentCSIConfigWritesLoseNothing(t *testing.T) {
 	const n = 20
 	var wg sync.WaitGroup
 	for i := 1; i <= n; i++ {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
-			world.create(world.profile(fmt.Sprintf("p%d", i)), &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("m%02d", i)},
+		wg.Go(func() {
+			world.create(world.profile(fmt.Sprintf("p%d", i)), &csiv1.ClientProfileMapping{Name: fmt.Sprintf("m%02d", i),
 				Spec: csiv1.ClientProfileMappingSpec{Mappings: []csiv1.MappingsSpec{{LocalClientProfile: fmt.Sprintf("l%02d", i), RemoteClientProfile: "r"}}}})
-		}()
+		})
 	}
 
 	// Meanwhile a person adds records and a key by hand.
 	for i := range n {
-		cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: clusterconfig.ConfigMapName, Namespace: world.ns}}
+		cm := &corev1.ConfigMap{Name: clusterconfig.ConfigMapName, Namespace: world.ns}
 		update(world, cm, func(cm *corev1.ConfigMap) {
 			f, err := clusterconfig.Parse(cm.Data[clusterconfig.ConfigKey])
 			if err != nil {
@@ -400,7 +398,7 @@ func TestConcurrentCSIConfigWritesLoseNothing(t *testing.T) {
 func TestForeignCSIConfigEntriesAreKept(t *testing.T) {
 	world := newCSIWorld(t)
 	const handWritten = `{"clusterID":"hand","monitors":["m"],"replicationDestination":{"remoteClusterID":"x","later":1}}`
-	world.create(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: clusterconfig.ConfigMapName},
+	world.create(&corev1.ConfigMap{Name: clusterconfig.ConfigMapName,
 		Data: map[string]string{clusterconfig.ConfigKey: "[" + handWritten + `,{"clusterID":"p","future":{"a":[1]},"rbd":{"netNamespaceFilePath":"/x"}}]`, "other": "kept"}})
 	world.create(world.connection("c"))
 	p := world.profile("p")
@@ -547,7 +545,7 @@ func TestReplicationWorksBesideAndAfterAProfileMapping(t *testing.T) {
 		want    = "0001-0009-cluster-b-0000000000000005-b0285c97-a0ce-11eb-8c66-0242ac110002"
 	)
 	world := newCSIWorld(t)
-	m := &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Name: "m"}, Spec: csiv1.ClientProfileMappingSpec{Mappings: []csiv1.MappingsSpec{
+	m := &csiv1.ClientProfileMapping{Name: "m", Spec: csiv1.ClientProfileMappingSpec{Mappings: []csiv1.MappingsSpec{
 		{LocalClientProfile: "cluster-a", RemoteClientProfile: "cluster-d", BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{"1", "3"}}}}}}
 	world.create(m)
 	world.createProfiles("cluster-d")

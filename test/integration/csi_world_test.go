@@ -105,7 +105,7 @@ func startCSIManager(t testing.TB) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	manager.cancel = cancel
 
-	err := c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: operatorNamespace}})
+	err := c.Create(ctx, &corev1.Namespace{Name: operatorNamespace})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return err
 	}
@@ -206,12 +206,12 @@ func update[T client.Object](world *csiWorld, obj T, f func(T)) {
 }
 
 func (world *csiWorld) connection(name string) *csiv1.CephConnection {
-	return &csiv1.CephConnection{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: world.ns}, Spec: csiv1.CephConnectionSpec{Monitors: []string{"10.0.0.1:3300"}}}
+	return &csiv1.CephConnection{Name: name, Namespace: world.ns, Spec: csiv1.CephConnectionSpec{Monitors: []string{"10.0.0.1:3300"}}}
 }
 
 // profile returns a ClientProfile that uses the connection "c".
 func (world *csiWorld) profile(name string) *csiv1.ClientProfile {
-	p := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: world.ns}}
+	p := &csiv1.ClientProfile{Name: name, Namespace: world.ns}
 	p.Spec.CephConnectionRef.Name = "c"
 	return p
 }
@@ -245,8 +245,8 @@ type replicationSpec struct {
 
 func (world *csiWorld) replication(name string, spec replicationSpec) *csiv1.ClientProfileReplication {
 	r := &csiv1.ClientProfileReplication{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: world.ns},
-		Spec:       csiv1.ClientProfileReplicationSpec{LocalClientProfile: spec.local, RemoteClientProfile: spec.remote},
+		Name: name, Namespace: world.ns,
+		Spec: csiv1.ClientProfileReplicationSpec{LocalClientProfile: spec.local, RemoteClientProfile: spec.remote},
 	}
 	if len(spec.pools) > 0 {
 		r.Spec.RBD = &csiv1.RBDReplicationSpec{PoolMapping: spec.pools}

@@ -9,7 +9,6 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -24,7 +23,7 @@ import (
 func createPVC(t *testing.T, c client.Client, volume string) *corev1.PersistentVolumeClaim {
 	t.Helper()
 	pvc := &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: server.Namespace(t), Name: "data", Finalizers: []string{"kubernetes.io/pvc-protection"}},
+		Namespace: server.Namespace(t), Name: "data", Finalizers: []string{"kubernetes.io/pvc-protection"},
 		Spec: corev1.PersistentVolumeClaimSpec{
 			VolumeName: volume, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
@@ -39,11 +38,11 @@ func TestAcceptedRetainKeepsTheVolume(t *testing.T) {
 	admin := install(t, "common.yaml", "undelete.yaml")
 	ctx := t.Context()
 	defer func() { // other tests expect the operator not to have this role
-		must(t, admin.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "castellan-undelete"}}))
+		must(t, admin.Delete(ctx, &rbacv1.ClusterRoleBinding{Name: "castellan-undelete"}))
 	}()
 
 	class := &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: "kept", Annotations: map[string]string{names.KeepDeletedAnnotation: "7d"}}, Provisioner: "rbd.csi.ceph.com",
+		Name: "kept", Annotations: map[string]string{names.KeepDeletedAnnotation: "7d"}, Provisioner: "rbd.csi.ceph.com",
 	}
 	must(t, admin.Create(ctx, class))
 	defer func() { must(t, admin.Delete(ctx, class)) }()
@@ -58,7 +57,7 @@ func TestAcceptedRetainKeepsTheVolume(t *testing.T) {
 			name := fmt.Sprint("explicit-", i)
 			clock := clocktesting.NewFakeClock(time.Now())
 			pvc := createPVC(t, admin, name)
-			pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{
+			pv := &corev1.PersistentVolume{Name: name, Spec: corev1.PersistentVolumeSpec{
 				Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 				PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: "rbd.csi.ceph.com", VolumeHandle: name}},
 				ClaimRef:               &corev1.ObjectReference{Namespace: pvc.Namespace, Name: pvc.Name, UID: pvc.UID},
@@ -72,7 +71,7 @@ func TestAcceptedRetainKeepsTheVolume(t *testing.T) {
 			reconcileBoth := func() {
 				_, err := pvcController.Reconcile(ctx, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(pvc)})
 				must(t, err)
-				_, err = volumeController.Reconcile(ctx, reconcile.Request{NamespacedName: kit.Key{Name: name}})
+				_, err = volumeController.Reconcile(ctx, reconcile.Request{Name: name})
 				must(t, err)
 				*pv = corev1.PersistentVolume{}
 				must(t, admin.Get(ctx, kit.Key{Name: name}, pv))

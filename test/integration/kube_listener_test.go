@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	toolscache "k8s.io/client-go/tools/cache"
@@ -23,7 +22,7 @@ func TestHandlersShareAListener(t *testing.T) {
 	const handlers = 500
 	ns := server.Namespace(t)
 	admin := server.Client(t, clientgoscheme.Scheme)
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "early"}}
+	secret := &corev1.Secret{Namespace: ns, Name: "early"}
 	must(t, admin.Create(t.Context(), secret))
 
 	secrets, err := cache.New(server.Config(t), kube.CacheOptions(kube.CacheConfig{Namespaces: []string{ns}}))

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -28,9 +27,9 @@ func TestLongListsAreReadInPages(t *testing.T) {
 	admin := server.Client(t, clientgoscheme.Scheme)
 	labels := map[string]string{"app": "a"}
 	for i := range total {
-		must(t, admin.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: fmt.Sprint("m", i), Labels: labels}}))
+		must(t, admin.Create(t.Context(), &corev1.ConfigMap{Namespace: ns, Name: fmt.Sprint("m", i), Labels: labels}))
 	}
-	must(t, admin.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "other"}}))
+	must(t, admin.Create(t.Context(), &corev1.ConfigMap{Namespace: ns, Name: "other"}))
 
 	// The transport counts the requests for pages after the first, and can fail them. It refuses streamed lists, so
 	// that the cache reads pages too.

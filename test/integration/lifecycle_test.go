@@ -188,7 +188,7 @@ func (r *lifecycle) deleteMonObjects() {
 		t.Errorf("the Service has the address %s, want a new Service with the mon's address %s", recreated.Spec.ClusterIP, before.Spec.ClusterIP)
 	}
 
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: r.Namespace, Name: "rook-ceph-mon-endpoints"}}
+	cm := &corev1.ConfigMap{Namespace: r.Namespace, Name: "rook-ceph-mon-endpoints"}
 	// A second finalizer keeps the ConfigMap terminating, so that the operator cannot recreate it yet.
 	addFinalizer := []byte(`[{"op":"add","path":"/metadata/finalizers/-","value":"example.com/hold"}]`)
 	if err := r.Client.Patch(t.Context(), cm, client.RawPatch(types.JSONPatchType, addFinalizer)); err != nil {

@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -80,7 +79,7 @@ func TestScheduledBackupsNeedNoFurtherRights(t *testing.T) {
 	// A trial restore reports the objects that the API server would refuse, and creates nothing.
 	t.Run("verify", func(t *testing.T) {
 		full := corev1.ResourceList{corev1.ResourcePersistentVolumeClaims: resource.MustParse("1")}
-		quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "full"}, Spec: corev1.ResourceQuotaSpec{Hard: full}}
+		quota := &corev1.ResourceQuota{Namespace: tenant, Name: "full", Spec: corev1.ResourceQuotaSpec{Hard: full}}
 		must(t, admin.Create(ctx, quota))
 		quota.Status = corev1.ResourceQuotaStatus{Hard: full, Used: full}
 		must(t, admin.Status().Update(ctx, quota))

@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
@@ -19,7 +18,7 @@ func TestCSIPermissions(t *testing.T) {
 	admin := install(t, "common.yaml", "csi/rbac/rbd.yaml", "csi/rbac/cephfs.yaml", "csi/rbac/nfs.yaml", "csi/rbac/nvmeof.yaml")
 	other := server.Namespace(t)
 	for _, obj := range []client.Object{
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "tenant", Namespace: other}}, &corev1.Secret{ObjectMeta: metaInRookCeph("rook-csi-rbd-node")},
+		&corev1.Secret{Name: "tenant", Namespace: other}, &corev1.Secret{ObjectMeta: metaInRookCeph("rook-csi-rbd-node")},
 		&corev1.Secret{ObjectMeta: metaInRookCeph("rook-csi-cephfs-node")},
 	} {
 		if err := admin.Create(t.Context(), obj); err != nil {
@@ -46,8 +45,8 @@ func TestCSIPermissions(t *testing.T) {
 			"writing the configuration":     plugin.Create(ctx, &corev1.ConfigMap{ObjectMeta: metaInRookCeph("ceph-csi-config")}),
 			"a token of another account":    plugin.SubResource("token").Create(ctx, &corev1.ServiceAccount{ObjectMeta: metaInRookCeph("rook-ceph-system")}, token),
 			"making a pod":                  plugin.Create(ctx, &corev1.Pod{ObjectMeta: metaInRookCeph("x"), Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "x", Image: "x"}}}}),
-			"deleting a node":               plugin.Delete(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "x"}}),
-			"making a binding to any role":  plugin.Create(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "x"}, RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "cluster-admin"}}),
+			"deleting a node":               plugin.Delete(ctx, &corev1.Node{Name: "x"}),
+			"making a binding to any role":  plugin.Create(ctx, &rbacv1.ClusterRoleBinding{Name: "x", RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "cluster-admin"}}),
 			"reading Secrets of the system": plugin.List(ctx, &corev1.SecretList{}, client.InNamespace("kube-system")),
 		}
 		for what, err := range forbidden {

@@ -6,7 +6,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -62,9 +61,8 @@ func TestNoAccountEscalates(t *testing.T) {
 		}
 	})
 	t.Run("the operator requests and reads a token of kube-system", func(t *testing.T) {
-		operator, token := clientAs(t, "rook-ceph-system"), &corev1.Secret{Type: corev1.SecretTypeServiceAccountToken, ObjectMeta: metav1.ObjectMeta{
-			Namespace: "kube-system", Name: "token", Annotations: map[string]string{corev1.ServiceAccountNameKey: "clusterrole-aggregation-controller"},
-		}}
+		operator, token := clientAs(t, "rook-ceph-system"), &corev1.Secret{Type: corev1.SecretTypeServiceAccountToken,
+			Namespace: "kube-system", Name: "token", Annotations: map[string]string{corev1.ServiceAccountNameKey: "clusterrole-aggregation-controller"}}
 		if operator.Create(ctx, token) == nil && operator.Get(ctx, client.ObjectKeyFromObject(token), token) == nil {
 			t.Error("the API server allows it, want it refused")
 		}

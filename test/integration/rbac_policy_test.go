@@ -154,7 +154,7 @@ func TestOperatorOnlyTellsOtherClustersWhy(t *testing.T) {
 	admin := install(t, "common.yaml")
 	operator := clientAs(t, "rook-ceph-system")
 	ctx := t.Context()
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: server.Namespace(t), Name: "other"}}
+	cl := &cephv1.CephCluster{Namespace: server.Namespace(t), Name: "other"}
 	must(t, admin.Create(ctx, cl))
 	writeStatus := func(c client.Client, status string) error {
 		return c.Status().Patch(ctx, cl.DeepCopy(), mergePatch(`{"status":`+status+`}`))
@@ -200,7 +200,7 @@ func TestCSIControllerCreatesNoHostPath(t *testing.T) {
 	install(t, "common.yaml", "csi/rbac/rbd.yaml")
 	create := func(source corev1.PersistentVolumeSource) error {
 		return clientAs(t, "ceph-csi-rbd-ctrlplugin-sa").Create(t.Context(), &corev1.PersistentVolume{
-			ObjectMeta: metav1.ObjectMeta{Name: "new"},
+			Name: "new",
 			Spec: corev1.PersistentVolumeSpec{
 				PersistentVolumeSource: source, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 				Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
@@ -248,10 +248,10 @@ func TestRetentionPolicies(t *testing.T) {
 	operator := client.NewDryRunClient(clientAs(t, "rook-ceph-system"))
 	ctx := t.Context()
 	defer func() { // other tests expect the operator not to have this role
-		must(t, admin.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "castellan-undelete"}}))
+		must(t, admin.Delete(ctx, &rbacv1.ClusterRoleBinding{Name: "castellan-undelete"}))
 	}()
 	patch := func(c client.Client, name, text string) error {
-		return c.Patch(ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}, mergePatch(text))
+		return c.Patch(ctx, &corev1.PersistentVolume{Name: name}, mergePatch(text))
 	}
 	const (
 		label   = `"metadata":{"labels":{"castellan.ceph.io/retention":"1d","castellan.ceph.io/deleted-pvc":"a"}}`
@@ -271,7 +271,7 @@ func TestRetentionPolicies(t *testing.T) {
 		if name == "foreign" {
 			source.Driver = "ebs.csi.aws.com"
 		}
-		must(t, admin.Create(ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{
+		must(t, admin.Create(ctx, &corev1.PersistentVolume{Name: name, Spec: corev1.PersistentVolumeSpec{
 			Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: source}, PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
 			ClaimRef: &corev1.ObjectReference{Namespace: "shop", Name: "data", UID: "a"},
@@ -311,7 +311,7 @@ func TestNodeFencingPolicy(t *testing.T) {
 	operator := client.NewDryRunClient(clientAs(t, "rook-ceph-system"))
 	ctx := t.Context()
 	defer func() { // other tests expect the operator not to have this role
-		must(t, admin.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "castellan-node-fencing"}}))
+		must(t, admin.Delete(ctx, &rbacv1.ClusterRoleBinding{Name: "castellan-node-fencing"}))
 	}()
 
 	const (
@@ -322,7 +322,7 @@ func TestNodeFencingPolicy(t *testing.T) {
 	)
 	taints := func(list ...string) string { return `{"spec":{"taints":[` + strings.Join(list, ",") + `]}}` }
 	node := func(name string) *corev1.Node {
-		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "fencing-" + name}}
+		return &corev1.Node{Name: "fencing-" + name}
 	}
 
 	for name, state := range map[string]string{

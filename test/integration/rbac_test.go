@@ -108,11 +108,11 @@ func TestOperatorPermissions(t *testing.T) {
 	operator := clientAs(t, "rook-ceph-system")
 	ctx := t.Context()
 	// Other tests install bucket-claims.yaml on the same server.
-	must(t, client.IgnoreNotFound(admin.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-object-bucket"}})))
+	must(t, client.IgnoreNotFound(admin.Delete(ctx, &rbacv1.ClusterRoleBinding{Name: "rook-ceph-object-bucket"})))
 
 	template := corev1.PodTemplateSpec{
-		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"a": "b"}},
-		Spec:       corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "x", Image: "x"}}},
+		Labels: map[string]string{"a": "b"},
+		Spec:   corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "x", Image: "x"}}},
 	}
 	restartingTemplate := *template.DeepCopy()
 	restartingTemplate.Spec.RestartPolicy = corev1.RestartPolicyAlways
@@ -128,7 +128,7 @@ func TestOperatorPermissions(t *testing.T) {
 		&batchv1.Job{ObjectMeta: metaInRookCeph("rights"), Spec: batchv1.JobSpec{Template: template}},
 		&batchv1.CronJob{ObjectMeta: metaInRookCeph("rights"), Spec: batchv1.CronJobSpec{Schedule: "0 0 * * *", JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: template}}}},
 		&policyv1.PodDisruptionBudget{ObjectMeta: metaInRookCeph("rights"), Spec: policyv1.PodDisruptionBudgetSpec{Selector: selector}},
-		&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: "rights.csi.ceph.com"}},
+		&storagev1.CSIDriver{Name: "rights.csi.ceph.com"},
 	} {
 		kind := fmt.Sprintf("%T", obj)
 		if err := operator.Create(ctx, obj); err != nil {
@@ -160,7 +160,7 @@ func TestOperatorPermissions(t *testing.T) {
 	// The operator is kept out of other namespaces, and away from nodes and RBAC.
 	other := server.Namespace(t)
 	for _, obj := range []client.Object{
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "tenant", Namespace: other}}, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "rights"}},
+		&corev1.Secret{Name: "tenant", Namespace: other}, &corev1.Node{Name: "rights"},
 	} {
 		if err := admin.Create(ctx, obj); err != nil {
 			t.Fatal(err)
@@ -170,8 +170,8 @@ func TestOperatorPermissions(t *testing.T) {
 		"reading a Secret elsewhere":    operator.Get(ctx, client.ObjectKey{Namespace: other, Name: "tenant"}, &corev1.Secret{}),
 		"listing Secrets everywhere":    operator.List(ctx, &corev1.SecretList{}),
 		"listing Secrets of the system": operator.List(ctx, &corev1.SecretList{}, client.InNamespace("kube-system")),
-		"making a pod elsewhere":        operator.Create(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "x", Namespace: other}, Spec: template.Spec}),
-		"changing a node":               operator.Delete(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "rights"}}),
+		"making a pod elsewhere":        operator.Create(ctx, &corev1.Pod{Name: "x", Namespace: other, Spec: template.Spec}),
+		"changing a node":               operator.Delete(ctx, &corev1.Node{Name: "rights"}),
 		"making a role":                 operator.Create(ctx, &rbacv1.Role{ObjectMeta: metaInRookCeph("x")}),
 		"making an account":             operator.Create(ctx, &corev1.ServiceAccount{ObjectMeta: metaInRookCeph("x")}),
 		"deleting the lease":            operator.Delete(ctx, &coordinationv1.Lease{ObjectMeta: metaInRookCeph("castellan.ceph.io")}),
@@ -281,7 +281,7 @@ func TestNodePermissions(t *testing.T) {
 // The pods of the operator and of the toolbox run where Pod Security is "restricted".
 func TestRestricted(t *testing.T) {
 	c := server.Client(t, scheme(t))
-	strict := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "restricted", Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}}}
+	strict := &corev1.Namespace{Name: "restricted", Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}}
 	if err := c.Create(t.Context(), strict); err != nil {
 		t.Fatal(err)
 	}
@@ -296,7 +296,7 @@ func TestRestricted(t *testing.T) {
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(u.Object, &d, true); err != nil {
 			t.Fatalf("Deployment %s: %v", u.GetName(), err)
 		}
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: d.Name, Namespace: strict.Name}, Spec: d.Spec.Template.Spec}
+		pod := &corev1.Pod{Name: d.Name, Namespace: strict.Name, Spec: d.Spec.Template.Spec}
 		if err := c.Create(t.Context(), pod); err != nil {
 			t.Errorf("pod of %s: %v", d.Name, err)
 		}
@@ -311,7 +311,7 @@ func TestRestricted(t *testing.T) {
 	}
 
 	// As a control, the namespace refuses a pod that is not restricted.
-	bad := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "bad", Namespace: strict.Name}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "x", Image: "x"}}}}
+	bad := &corev1.Pod{Name: "bad", Namespace: strict.Name, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "x", Image: "x"}}}}
 	if err := c.Create(t.Context(), bad); !apierrors.IsForbidden(err) {
 		t.Errorf("a pod without a security context: %v, want it forbidden", err)
 	}
@@ -322,7 +322,7 @@ func TestRestricted(t *testing.T) {
 func TestImportKeepsManagedIdentity(t *testing.T) {
 	admin := install(t, "common.yaml")
 	secret := func(key string, annotations map[string]string) client.Object {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon", Annotations: annotations}, StringData: map[string]string{"mon-secret": key}}
+		return &corev1.Secret{Name: "rook-ceph-mon", Annotations: annotations, StringData: map[string]string{"mon-secret": key}}
 	}
 	mons := func(mapping string) client.Object {
 		return &corev1.ConfigMap{ObjectMeta: metaInRookCeph("rook-ceph-mon-endpoints"), Data: map[string]string{"mapping": mapping}}

@@ -20,7 +20,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
@@ -200,7 +199,7 @@ func withExamples(t *testing.T, examples map[string][]*unstructured.Unstructured
 	}
 
 	// The controllers of users, buckets and topics need the object store's connection Secret.
-	connection := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: rookNamespace, Name: objectstore.SecretName("my-store")}}
+	connection := &corev1.Secret{Namespace: rookNamespace, Name: objectstore.SecretName("my-store")}
 	_ = s.store.Client().Delete(t.Context(), connection) // it may not exist yet
 	connection.Data = objectstore.Connection{URL: "http://127.0.0.1:1", AccessKey: ceph.NewSecret("a"), SecretKey: ceph.NewSecret("s")}.Data()
 	if err := s.store.Client().Create(t.Context(), connection); err != nil {

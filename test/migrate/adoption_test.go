@@ -9,7 +9,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/access/child"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
@@ -185,7 +184,7 @@ func TestOSDWithoutScan(t *testing.T) {
 	f.Core("sdb", "sdc")
 
 	// node3, which has osd.4 and osd.5, gets a zone and leaves the spec, so it is not scanned.
-	f.patch(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node3"}}, `metadata: {labels: {topology.kubernetes.io/zone: new}}`)
+	f.patch(&corev1.Node{Name: "node3"}, `metadata: {labels: {topology.kubernetes.io/zone: new}}`)
 	f.patch(cluster(), `spec: {storage: {nodes: [{name: node1}, {name: node2}]}}`)
 	f.adopt()
 	f.equal("record", "", get(f, daemon("osd-5")).Annotations[names.OSDRecordAnnotation])

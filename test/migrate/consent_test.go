@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
@@ -130,7 +129,7 @@ func TestAdoptionTakesNoDisk(t *testing.T) {
 
 	t.Run("on nodes that were away", func(t *testing.T) {
 		s := withSpares(t, "node1/sdc", "node2/sdc", "node3/sdc")
-		node := func(name string) *corev1.Node { return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}} }
+		node := func(name string) *corev1.Node { return &corev1.Node{Name: name} }
 		s.patch(node("node2"), `spec: {unschedulable: true}`)
 		s.patch(node("node3"), `spec: {taints: [{key: repair, effect: NoSchedule}]}`)
 		s.expect(spareState{listed: "node1/sdc"})
@@ -148,7 +147,7 @@ func TestAdoptionTakesNoDisk(t *testing.T) {
 		join := func(name, machine string) *corev1.Node {
 			s.Sim.AddNode(name)
 			s.insert(name + "/sdc")
-			node := get(s.fixture, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+			node := get(s.fixture, &corev1.Node{Name: name})
 			node.Status.NodeInfo.MachineID = machine
 			s.check(s.Client.Status().Update(t.Context(), node))
 			return node

@@ -171,7 +171,7 @@ func TestTakeoverKeepsTheSettings(t *testing.T) {
 	f.Plugin("nfs", "v5.2.0", "v4.0.1")
 	f.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: rook-ceph-csi-kms-config, namespace: rook-ceph}, data: {config.json: "{}"}}`)
 	f.patch(configMap("rook-ceph-csi-mapping-config"), `data: {csi-mapping-config-json: '[{"ClusterIDMapping":{"west":"rook-ceph"},"RBDPoolIDMapping":[{"7":"2"}]}]'}`)
-	registered := get(f, &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: name}})
+	registered := get(f, &storagev1.CSIDriver{Name: name})
 	f.takeOver()
 
 	var want csiv1.DriverSpec
@@ -241,7 +241,7 @@ func TestTakeoverAfterRookHasRunAgain(t *testing.T) {
 
 			// Rook creates its node plugin again.
 			f.check(f.Client.Create(t.Context(), again))
-			f.patch(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: rbdDriver}}, "metadata: {annotations: "+annotations+"}")
+			f.patch(&storagev1.CSIDriver{Name: rbdDriver}, "metadata: {annotations: "+annotations+"}")
 
 			w := f.takeoverWorld()
 			w.Check = func(context.Context, kit.Effect) error {
@@ -295,7 +295,7 @@ func (f *fixture) attachVolume(attribute string) {
 }
 
 func (f *fixture) detachVolume() {
-	f.check(f.Client.Delete(f.T.Context(), &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "data"}}))
+	f.check(f.Client.Delete(f.T.Context(), &storagev1.VolumeAttachment{Name: "data"}))
 }
 
 // Each case blocks the takeover. The check and the Driver must name the blocker, and the takeover must finish once it is resolved.
@@ -323,10 +323,10 @@ func TestTakeoverBlockers(t *testing.T) {
 			block: func(f *fixture) {
 				f.attachVolume("mounter: fuse")
 				f.detachVolume()
-				f.patch(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: rbdDriver}}, "spec: {attachRequired: false}")
+				f.patch(&storagev1.CSIDriver{Name: rbdDriver}, "spec: {attachRequired: false}")
 				f.create(`{apiVersion: v1, kind: Pod, metadata: {namespace: shop, name: app}, spec: {volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}`)
 			},
-			resolve: remove(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "app"}}),
+			resolve: remove(&corev1.Pod{Namespace: "shop", Name: "app"}),
 			named:   "PersistentVolume data",
 		},
 		"pod network": {

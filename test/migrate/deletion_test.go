@@ -75,7 +75,7 @@ func (f *fixture) expectSteady() {
 
 // volume creates a PersistentVolume of the cluster.
 func (f *fixture) volume(name, driver string, attributes map[string]string) *corev1.PersistentVolume {
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	pv := &corev1.PersistentVolume{Name: name}
 	attributes["clusterID"] = ns
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: ns + "." + driver + ".csi.ceph.com", VolumeAttributes: attributes}
 	f.check(f.Client.Create(f.T.Context(), pv))

@@ -8,7 +8,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/castellan-storage/castellan/internal/names"
@@ -26,7 +25,7 @@ func withDeviceSet(t *testing.T, count int) *fixture {
 	f := newFixture(t)
 	f.check(yaml.Unmarshal([]byte(deviceSets(count)), f.Cluster))
 	f.Core("sdb")
-	f.patch(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node2"}}, `metadata: {labels: {topology.kubernetes.io/zone: a}}`)
+	f.patch(&corev1.Node{Name: "node2"}, `metadata: {labels: {topology.kubernetes.io/zone: a}}`)
 	return f
 }
 
@@ -107,7 +106,7 @@ func TestAdoptEncryptedOSDsOnPVCs(t *testing.T) {
 	f.expectReady()
 	f.equal("restarted", "mgr-a mgr-b osd-4", f.restarted(before))
 	f.expectCastellanPods("rook-ceph-osd-4", "set-metadata-1x7k2p-db-dmcrypt")
-	key := get(f, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "rook-ceph-osd-encryption-key-set-data-0x7k2p"}})
+	key := get(f, &corev1.Secret{Namespace: ns, Name: "rook-ceph-osd-encryption-key-set-data-0x7k2p"})
 	f.equal("key, owners, finalizers", "key 0 1", fmt.Sprintf("%s %d %d", key.Data["dmcrypt-key"], len(key.OwnerReferences), len(key.Finalizers)))
 }
 

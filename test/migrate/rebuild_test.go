@@ -240,7 +240,7 @@ func (f *fixture) csiView() map[string]any {
 		view[kit.Name(d)] = d.Spec
 		view[d.Name+" controller"] = get(f, &appsv1.Deployment{ObjectMeta: meta(d.Name + "-ctrlplugin")}).Spec
 		view[d.Name+" node plugin"] = get(f, &appsv1.DaemonSet{ObjectMeta: meta(d.Name + "-nodeplugin")}).Spec
-		view[d.Name+" CSIDriver"] = get(f, &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: d.Name}}).Spec
+		view[d.Name+" CSIDriver"] = get(f, &storagev1.CSIDriver{Name: d.Name}).Spec
 
 		for _, policy := range list(f, &networkingv1.NetworkPolicy{}) {
 			if metav1.IsControlledBy(policy, d) {

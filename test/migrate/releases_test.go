@@ -10,7 +10,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -173,7 +172,7 @@ func (f *fixture) reconcileUntil(what string, done func() bool) {
 // drain evicts the daemons of a node as the PodDisruptionBudgets allow, and then uncordons it.
 func (f *fixture) drain(name string) {
 	f.T.Helper()
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	node := &corev1.Node{Name: name}
 	f.patch(node, `spec: {unschedulable: true}`)
 	f.reconcileUntil(name+" to be drained", func() bool {
 		must(f.Sim.Evict(f.T.Context(), name))
@@ -253,7 +252,7 @@ func TestCheckReleases(t *testing.T) {
 	}
 
 	kubelet := func(node, version string) {
-		f.patch(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}, `status: {nodeInfo: {kubeletVersion: `+version+`}}`)
+		f.patch(&corev1.Node{Name: node}, `status: {nodeInfo: {kubeletVersion: `+version+`}}`)
 	}
 
 	// Without a tag, only the daemons' labels show Rook's version.

@@ -198,7 +198,7 @@ func (r *clusterRig) undoDrain(node string) {
 
 func (r *clusterRig) setUnschedulable(node string, on bool) {
 	r.T.Helper()
-	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}
+	n := &corev1.Node{Name: node}
 	patch := client.RawPatch("application/merge-patch+json", []byte(`{"spec":{"unschedulable":`+strconv.FormatBool(on)+`}}`))
 	if err := r.Client.Patch(r.T.Context(), n, patch); err != nil {
 		r.T.Fatal(err)

@@ -66,7 +66,7 @@ func (r *clusterRig) expectNothingLeft(except ...string) {
 
 func volume(name, driver, clusterID string) *corev1.PersistentVolume {
 	return &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Name: name,
 		Spec: corev1.PersistentVolumeSpec{
 			Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimRetain,
@@ -116,7 +116,7 @@ func TestDependentsBlockDeletion(t *testing.T) {
 
 	// Neither of these users blocks the deletion. One names another cluster, and the other names this one from a namespace that is
 	// not allowed.
-	elsewhere := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: "away", Name: "guest"}, Spec: cephv1.ObjectStoreUserSpec{Store: "x", ClusterNamespace: "another"}}
+	elsewhere := &cephv1.CephObjectStoreUser{Namespace: "away", Name: "guest", Spec: cephv1.ObjectStoreUserSpec{Store: "x", ClusterNamespace: "another"}}
 	refused := elsewhere.DeepCopy()
 	refused.Name = "refused-guest"
 	refused.Spec.ClusterNamespace = r.Namespace
@@ -196,10 +196,10 @@ func TestCleanupRequiresConfirmation(t *testing.T) {
 			r.Ready(1)
 
 			// The user's ConfigMap must survive. The budget, which a former operator has left, must not.
-			user := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: r.Namespace, Name: "users"}}
+			user := &corev1.ConfigMap{Namespace: r.Namespace, Name: "users"}
 			budget := &policyv1.PodDisruptionBudget{
-				ObjectMeta: metav1.ObjectMeta{Namespace: r.Namespace, Name: "rook-ceph-osd"},
-				Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "rook-ceph-osd"}}},
+				Namespace: r.Namespace, Name: "rook-ceph-osd",
+				Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "rook-ceph-osd"}}},
 			}
 			for _, o := range []client.Object{user, budget} {
 				if err := r.Client.Create(t.Context(), o); err != nil {
@@ -384,7 +384,7 @@ func TestDeletingSecondClusterKeepsFirst(t *testing.T) {
 	r.Create(oneMonAndMgr)
 	r.Ready(1)
 
-	second := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "another", Namespace: r.Namespace}, Spec: *r.Get().Spec.DeepCopy()}
+	second := &cephv1.CephCluster{Name: "another", Namespace: r.Namespace, Spec: *r.Get().Spec.DeepCopy()}
 	confirmCleanup(second)
 
 	// Creation timestamps have one-second resolution.

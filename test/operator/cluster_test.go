@@ -10,7 +10,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -272,7 +271,7 @@ func TestASecondClusterInANamespaceIsRefused(t *testing.T) {
 	r.Create(oneMonAndMgr)
 	r.Ready(1)
 
-	second := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "another", Namespace: r.Namespace}, Spec: *r.Get().Spec.DeepCopy()}
+	second := &cephv1.CephCluster{Name: "another", Namespace: r.Namespace, Spec: *r.Get().Spec.DeepCopy()}
 	if err := r.Client.Create(t.Context(), second); err != nil {
 		t.Fatal(err)
 	}

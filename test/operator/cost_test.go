@@ -12,7 +12,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -89,11 +88,11 @@ func newSettledOn(t *testing.T, nodes int) settled {
 	w.TrustInputs = testlevel.Quick()
 	create := func(ctx context.Context, _ *kittest.World) error {
 		cl := &cephv1.CephCluster{
-			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: namespace},
+			Name: "rook-ceph", Namespace: namespace,
 			Spec: cephv1.ClusterSpec{
 				CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook",
 				Mon: cephv1.MonSpec{Count: 3}, Mgr: cephv1.MgrSpec{Count: 2},
-				Storage: cephv1.StorageScopeSpec{UseAllNodes: true, Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}},
+				Storage: cephv1.StorageScopeSpec{UseAllNodes: true, Selection: cephv1.Selection{UseAllDevices: new(true)}},
 			},
 		}
 		return c.Create(ctx, cl)
@@ -157,7 +156,7 @@ func TestAClusterWithoutItsStatus(t *testing.T) {
 
 	// Without their Deployments, the operator has to start an OSD and a mgr again.
 	for _, name := range []string{"rook-ceph-osd-0", "rook-ceph-mgr-b"} {
-		if err := s.store.Client().Delete(t.Context(), &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}); err != nil {
+		if err := s.store.Client().Delete(t.Context(), &appsv1.Deployment{Namespace: namespace, Name: name}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -272,7 +271,7 @@ func TestLiveReadsAreProportionalToTheChange(t *testing.T) {
 	s.cluster.StopOSD(0)
 	must(cephosd.Down(0).Do(ctx, s.cluster))
 	must(cephosd.PurgeUnchecked(0).Do(ctx, s.cluster))
-	must(c.Delete(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "rook-ceph-osd-0"}}))
+	must(c.Delete(ctx, &appsv1.Deployment{Namespace: namespace, Name: "rook-ceph-osd-0"}))
 	rounds(1)
 	if len(live.reads) > 0 {
 		t.Errorf("live reads with the disk of a purged OSD = %v, want none", live.reads)
@@ -287,7 +286,7 @@ func TestLiveReadsAreProportionalToTheChange(t *testing.T) {
 	}
 
 	// The watch of the replace controller maps a node's report to the OSDs to reconcile.
-	report := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Labels: map[string]string{"app": "rook-ceph-osd"}}}
+	report := &corev1.ConfigMap{Namespace: namespace, Labels: map[string]string{"app": "rook-ceph-osd"}}
 	live.reads = nil
 	for _, w := range replace.Options().Watches {
 		if _, ok := w.Object.(*corev1.ConfigMap); ok {

@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/castellan-storage/castellan/internal/plugin/supportbundle"
@@ -26,8 +25,8 @@ func TestBundleHasNoSecrets(t *testing.T) {
 	const stored = `PLANTED<"1"> x`
 	encoded := base64.StdEncoding.EncodeToString([]byte(stored))
 	w.must(w.client.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: "mine", Namespace: ns, Annotations: map[string]string{"copy": "PLANTED0"}},
-		Data:       map[string][]byte{"anything": []byte(stored + "\n"), "short": []byte("Zq!")},
+		Name: "mine", Namespace: ns, Annotations: map[string]string{"copy": "PLANTED0"},
+		Data: map[string][]byte{"anything": []byte(stored + "\n"), "short": []byte("Zq!")},
 	}))
 
 	// Only its value, which is that of a Secret, gives the first option away.

@@ -58,7 +58,7 @@ func (w *world) pollDisks(minutes int) (smartReads int) {
 		w.ceph.Reset()
 		for _, driver := range w.run.Drivers {
 			if r := driver(env); r.Name == "disk-health" {
-				_, err := r.Reconcile.Reconcile(w.Context(), reconcile.Request{NamespacedName: kit.Key{Namespace: ns, Name: "rook-ceph"}})
+				_, err := r.Reconcile.Reconcile(w.Context(), reconcile.Request{Namespace: ns, Name: "rook-ceph"})
 				w.must(err)
 			}
 		}

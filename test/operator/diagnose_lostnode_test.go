@@ -87,7 +87,7 @@ func TestWhyNamesTheLostNode(t *testing.T) {
 	if len(a.RootCauses) == 0 || !strings.Contains(a.RootCauses[0].Remedy, "cannot fence for an external cluster") {
 		t.Errorf("causes = %+v, want the first to say that an external cluster is not fenced", a.RootCauses)
 	}
-	w.must(w.client.Delete(t.Context(), &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "external", Name: "external"}}))
+	w.must(w.client.Delete(t.Context(), &cephv1.CephCluster{Namespace: "external", Name: "external"}))
 
 	// The Node is ready again.
 	w.createWithStatus(worker, `{"conditions":[{"type":"Ready","status":"True"}]}`)

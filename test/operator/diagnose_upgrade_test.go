@@ -11,7 +11,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
@@ -182,7 +181,7 @@ func TestWatchEndsWhenTheClusterIsGone(t *testing.T) {
 	store, err := kittest.NewStore(operator.Scheme(t))
 	w := &world{T: t}
 	w.must(err)
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: ns, Namespace: ns}}
+	cl := &cephv1.CephCluster{Name: ns, Namespace: ns}
 	w.must(store.Client().Create(t.Context(), cl))
 
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -258,14 +257,14 @@ func TestPlanChecksAnImage(t *testing.T) {
 }
 
 func TestPlanOfALargeUpgradeFitsAScreen(t *testing.T) {
-	osds := remote.Restart{Stage: rollout.Stage{Type: "osd", Left: 3000, NewImage: true, Time: 7 * time.Hour}}
+	osds := remote.Restart{Type: "osd", Left: 3000, NewImage: true, Time: 7 * time.Hour}
 	for i := 0; i < osds.Left; i += 20 {
 		osds.Batches = append(osds.Batches, slices.Repeat([]string{"osd.1000"}, 20))
 	}
 
 	var out strings.Builder
 	w := &world{T: t}
-	w.must(plan.Result{Preview: remote.Preview{Restarts: []remote.Restart{osds}}}.Render(&out))
+	w.must(plan.Result{Restarts: []remote.Restart{osds}}.Render(&out))
 	w.contains(out.String(), "3000 in 150 batch(es), about 7.0h")
 	for line := range strings.Lines(out.String()) {
 		if len(line) > 120 {

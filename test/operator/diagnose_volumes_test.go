@@ -85,7 +85,7 @@ func (s *scene) change(line string) {
 	name, argument, _ := strings.Cut(rest, " ")
 	switch verb {
 	case "without":
-		for _, name := range strings.Fields(rest) {
+		for name := range strings.FieldsSeq(rest) {
 			delete(s.objects, name)
 		}
 	case "copy":
@@ -166,7 +166,7 @@ func TestVolumeFaults(t *testing.T) {
 	w.must(err)
 	var page strings.Builder
 	macros := map[string][]string{}
-	for _, paragraph := range strings.Split(strings.TrimSpace(string(text)), "\n\n") {
+	for paragraph := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 		lines := strings.Split(paragraph, "\n")
 		title := lines[0]
 		if name, isMacro := strings.CutPrefix(title, "let "); isMacro {

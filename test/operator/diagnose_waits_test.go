@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/names"
@@ -61,7 +60,7 @@ func (w *world) issueCertificate(left time.Duration) {
 	encodedKey, err := x509.MarshalPKCS8PrivateKey(key)
 	w.must(err)
 
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "s3-tls"}, Data: map[string][]byte{
+	secret := &corev1.Secret{Namespace: ns, Name: "s3-tls", Data: map[string][]byte{
 		"cert": slices.Concat(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encodedKey})),
 	}}
 	w.must(client.IgnoreNotFound(w.client.Delete(w.Context(), secret.DeepCopy())))

@@ -9,7 +9,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -114,7 +113,7 @@ func TestAdviceIsForAConsumer(t *testing.T) {
 		},
 		"a deleted namespace": {
 			fault: func(w *world, _ *externalFixture) {
-				namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns, Finalizers: []string{"example.org/contents"}}}
+				namespace := &corev1.Namespace{Name: ns, Finalizers: []string{"example.org/contents"}}
 				w.must(w.client.Create(w.Context(), namespace))
 				w.must(w.client.Delete(w.Context(), namespace))
 				w.must(w.client.Delete(w.Context(), cluster()))

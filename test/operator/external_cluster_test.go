@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -148,7 +147,7 @@ func TestBadImport(t *testing.T) {
 		contains(monEndpoints(), "!127.0.0.1"),
 
 		// A StorageClass names a Secret that was not imported.
-		childtest.Create(&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "c"}, Parameters: map[string]string{"x/node-secret-name": "typo", "x/node-secret-namespace": ns}}),
+		childtest.Create(&storagev1.StorageClass{Name: "c", Parameters: map[string]string{"x/node-secret-name": "typo", "x/node-secret-namespace": ns}}),
 		degraded(names.ConditionCSIConnected, access.ReasonImportMissing, "typo"),
 	)
 

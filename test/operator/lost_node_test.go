@@ -113,7 +113,7 @@ func TestPortableDaemonsWaitForTheTaint(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, rigSize{nodes: 4, disksPerNode: 0})
 			r.Create(func(cl *cephv1.CephCluster) {
-				volume := cephv1.VolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{
+				volume := cephv1.VolumeClaimTemplate{Name: "data", Spec: corev1.PersistentVolumeClaimSpec{
 					StorageClassName: new("fast"), AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 					Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("10Gi")}},
 				}}

@@ -84,7 +84,7 @@ func newNodeRig(t *testing.T, layout threeNodes, change ...func(*cephv1.CephClus
 	r.Create(append(change, layout.configure)...)
 	r.Ready(3 * layout.disks)
 
-	pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: r.Namespace, Name: "vms"}}
+	pool := &cephv1.CephBlockPool{Namespace: r.Namespace, Name: "vms"}
 	pool.Spec.Replicated.Size = 3
 	r.must(r.Client.Create(t.Context(), pool))
 	r.Eventually(time.Minute, "the pool", func() error {

@@ -74,7 +74,7 @@ func triggers(ctx context.Context, c client.Client, ctl kit.Definition, cl *ceph
 func TestWiring(t *testing.T) {
 	const exitStoreGone = 87 // as monmap.ExitStoreGone
 
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: ns}}
+	cl := &cephv1.CephCluster{Name: "rook-ceph", Namespace: ns}
 	store, err := kittest.NewStore(operator.Scheme(t), cl)
 	if err != nil {
 		t.Fatal(err)
@@ -92,7 +92,7 @@ func TestWiring(t *testing.T) {
 
 	osd := &appsv1.Deployment{ObjectMeta: meta("rook-ceph-osd-3", map[string]string{"app": "rook-ceph-osd", "ceph-osd-id": "3"}, owner)}
 	job := &batchv1.Job{ObjectMeta: meta("rook-ceph-osd-prepare-n1", map[string]string{"app": "rook-ceph-osd-prepare"}, owner)}
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", UID: "n1", ResourceVersion: "1", Labels: map[string]string{corev1.LabelHostname: "n1"}}}
+	node := &corev1.Node{Name: "n1", UID: "n1", ResourceVersion: "1", Labels: map[string]string{corev1.LabelHostname: "n1"}}
 	monPod := &corev1.Pod{ObjectMeta: meta("rook-ceph-mon-a-1", map[string]string{"app": "rook-ceph-mon", "mon": "a", "rook_cluster": ns, "ceph_daemon_type": "mon", "ceph_daemon_id": "a"}, nil)}
 	endpoints := &corev1.ConfigMap{ObjectMeta: meta("rook-ceph-mon-endpoints", nil, nil)}
 	report := &corev1.ConfigMap{ObjectMeta: meta("rook-ceph-osd-n1-status", map[string]string{"app": "rook-ceph-osd", "node": "n1", "rook_cluster": ns}, nil)}

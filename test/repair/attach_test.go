@@ -8,12 +8,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/recovery/monrepair"
@@ -74,7 +72,7 @@ func TestRestoreFromDisksWaitsForTheStorageClass(t *testing.T) {
 	lost.must(lost.Delete(t.Context(), class))
 	lost.contains(lost.endsUnfinished(), "no StorageClass fits")
 
-	lost.add(&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: class.Name}, Provisioner: class.Provisioner, Parameters: class.Parameters})
+	lost.add(&storagev1.StorageClass{Name: class.Name, Provisioner: class.Provisioner, Parameters: class.Parameters})
 	lost.succeeds(lost.restore)
 	lost.checkRestored()
 }
@@ -110,7 +108,7 @@ func TestDecidingLaterGivesNoPendingPVCAnEmptyVolume(t *testing.T) {
 
 	lost.options.Confirm = monrepair.ConfirmRestore
 	lost.must(lost.succeeds(lost.restore).Err())
-	if lost.claimsAreHeld() || lost.exists(&corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "older"}}) {
+	if lost.claimsAreHeld() || lost.exists(&corev1.PersistentVolume{Name: "older"}) {
 		t.Error("want the drivers to start, and the other volume to stay undecided")
 	}
 }
@@ -141,13 +139,13 @@ func TestVolumeThatIsNewerThanTheBackupHoldsTheClaims(t *testing.T) {
 	lost.save(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: block},
 		provisioner: rook-ceph.rbd.csi.ceph.com, parameters: {clusterID: rook-ceph, pool: pool}}`)
 	lost.volumes = []provisioned.Volume{{
-		Place: provisioned.Place{Pool: "pool"}, Volume: journal.Volume{Request: "new", Namespace: "shop"}, Name: "csi-vol-" + snapUUID, PVC: "db",
+		Pool: "pool", Request: "new", Namespace: "shop", Name: "csi-vol-" + snapUUID, PVC: "db",
 	}}
 	lost.contains(lost.endsUnfinished(), "shop/db")
 
 	lost.options.AsRecorded = true
 	lost.must(lost.succeeds(lost.restore).Err())
-	if lost.claimsAreHeld() || !lost.exists(&corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "new"}}) {
+	if lost.claimsAreHeld() || !lost.exists(&corev1.PersistentVolume{Name: "new"}) {
 		t.Error("want the volume to be reserved, and the drivers to start")
 	}
 }

@@ -90,7 +90,7 @@ func withoutKubernetes(t *testing.T) *lostCluster {
 	// The nodes come back under new names.
 	for i := range 2 {
 		name := fmt.Sprint("new", i)
-		lost.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}, Status: corev1.NodeStatus{
+		lost.add(&corev1.Node{Name: name, Labels: map[string]string{corev1.LabelHostname: name}, Status: corev1.NodeStatus{
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: fmt.Sprint("127.0.1.", i+1)}},
 		}})

@@ -10,7 +10,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -143,7 +142,7 @@ func TestRestoreRefuses(t *testing.T) {
 			lost.add(&cephv1.CephCluster{ObjectMeta: named("c")}, &corev1.Secret{ObjectMeta: named(identity.Secret), Data: lost.id.Data()})
 		},
 		"applies only to a restore without a backup":  func(lost *lostCluster) { lost.options.FSID = lost.id.FSID },
-		"not ready, and may have disks or mons: late": func(lost *lostCluster) { lost.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "late"}}) },
+		"not ready, and may have disks or mons: late": func(lost *lostCluster) { lost.add(&corev1.Node{Name: "late"}) },
 		"--node: no ready node":                       func(lost *lostCluster) { lost.options.Nodes = map[string]string{"old0": "typo"} },
 		"add -n tenant":                               func(lost *lostCluster) { lost.archive.Namespace = "tenant" },
 		"need it in other":                            func(lost *lostCluster) { lost.archive.OperatorNamespace = "other" },

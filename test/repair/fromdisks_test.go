@@ -15,7 +15,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/csi/provisioned"
@@ -52,12 +51,12 @@ func withoutBackup(t *testing.T) *lostCluster {
 	c.Spec.CephVersion.Image = "ceph"
 	c.Status.CephVersion = &cephv1.ClusterVersion{Image: "ceph", Version: "20.2.4-0"}
 	class := &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: "block"}, Provisioner: ns + ".rbd.csi.ceph.com", Parameters: map[string]string{"clusterID": ns, "pool": "pool"},
+		Name: "block", Provisioner: ns + ".rbd.csi.ceph.com", Parameters: map[string]string{"clusterID": ns, "pool": "pool"},
 	}
 	lost.add(c, class, &corev1.PersistentVolumeClaim{ObjectMeta: named("data"), Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: &class.Name}})
 
 	lost.volumes = []provisioned.Volume{{
-		Place: provisioned.Place{Pool: "pool"}, Volume: journal.Volume{Request: "old", Namespace: ns}, Name: "csi-vol-" + uuid, PlaceID: 3, Size: 1 << 30, PVC: "data",
+		Pool: "pool", Request: "old", Namespace: ns, Name: "csi-vol-" + uuid, PlaceID: 3, Size: 1 << 30, PVC: "data",
 	}}
 	return lost
 }
@@ -106,7 +105,7 @@ func (lost *lostCluster) checkRestored() {
 	}
 	lost.contains(fmt.Sprint(lost.cluster().Annotations, lost.volumeOfData()), "map[]old")
 
-	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "old"}}
+	volume := &corev1.PersistentVolume{Name: "old"}
 	if !lost.exists(volume) || volume.Spec.CSI.VolumeHandle != "0001-0009-rook-ceph-0000000000000003-"+uuid {
 		lost.t.Errorf("want the old volume, got %v", volume.Spec.CSI)
 	}
@@ -224,7 +223,7 @@ func TestRestoreFromDisksReadsTheVersionJob(t *testing.T) {
 }
 
 func otherCluster() *cephv1.CephCluster {
-	return &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "other", Name: "c"}}
+	return &cephv1.CephCluster{Namespace: "other", Name: "c"}
 }
 
 // Each key is a part of the refusal that its change causes. A refused restore writes nothing, and leaves no survey pod.
@@ -250,11 +249,11 @@ func TestRestoreFromDisksRefuses(t *testing.T) {
 		"--fsid: no node has a mon store or a disk":  func(lost *lostCluster) { lost.options.FSID = otherFSID },
 		"is not lost: it belongs to namespace other": func(lost *lostCluster) {
 			lost.options.FSID = lost.id.FSID
-			lost.add(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "other", Name: identity.Secret}, Data: lost.id.Data()}, otherCluster())
+			lost.add(&corev1.Secret{Namespace: "other", Name: identity.Secret, Data: lost.id.Data()}, otherCluster())
 		},
 
 		// A missing node.
-		"not ready, and may have disks or mons: late": func(lost *lostCluster) { lost.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "late"}}) },
+		"not ready, and may have disks or mons: late": func(lost *lostCluster) { lost.add(&corev1.Node{Name: "late"}) },
 		"no node has osd.0":                           func(lost *lostCluster) { lost.found["new0"].OSDs = nil },
 		"the stores of the mons b were not found":     func(lost *lostCluster) { lost.found["new1"].Stores = nil },
 		"add --rebuild-mons":                          func(lost *lostCluster) { lost.loseStores() },
@@ -303,18 +302,18 @@ func TestRestoreFromDisksCopesWith(t *testing.T) {
 		},
 		"the cluster of another namespace": func(lost *lostCluster) {
 			withOtherCluster(lost)
-			lost.add(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "other", Name: identity.Secret}, Data: map[string][]byte{"fsid": []byte(otherFSID)}},
+			lost.add(&corev1.Secret{Namespace: "other", Name: identity.Secret, Data: map[string][]byte{"fsid": []byte(otherFSID)}},
 				otherCluster())
 		},
 		"a tenant's Secret with the cluster's fsid": func(lost *lostCluster) {
-			lost.add(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: identity.Secret}, Data: lost.id.Data()})
+			lost.add(&corev1.Secret{Namespace: "tenant", Name: identity.Secret, Data: lost.id.Data()})
 		},
 		"an outdated store": func(lost *lostCluster) {
 			old := wire.FoundStore{ID: "d", FSID: lost.id.FSID, Members: []string{"d"}, Epoch: 3, Version: 9000, OSDs: []int{7}}
 			lost.found["new0"].Stores = append(lost.found["new0"].Stores, old)
 		},
 		"a node that is lost for good": func(lost *lostCluster) {
-			lost.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "late"}})
+			lost.add(&corev1.Node{Name: "late"})
 			lost.found["new1"].Stores[0].OSDs = []int{0, 1, 3}
 			lost.options.Skip = []string{"late", "osd.3"}
 		},

@@ -127,7 +127,7 @@ func TestMonRepairsResume(t *testing.T) {
 func withMovedMons(t *testing.T) *world {
 	w := withoutQuorum(t)
 	for i, id := range []string{"a", "b"} {
-		w.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: id, Labels: map[string]string{corev1.LabelHostname: id}}, Status: corev1.NodeStatus{
+		w.add(&corev1.Node{Name: id, Labels: map[string]string{corev1.LabelHostname: id}, Status: corev1.NodeStatus{
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: fmt.Sprint("127.0.0.", 9+i)}},
 		}})
@@ -161,7 +161,7 @@ func TestRestoreQuorumKeepsTheNewestOfMovedMons(t *testing.T) {
 	if _, err := restoreQuorum(w); err == nil || !strings.Contains(err.Error(), "cordon") {
 		t.Fatalf("with an unreadable store: got %v, want the advice to cordon the node", err)
 	}
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "b"}}
+	node := &corev1.Node{Name: "b"}
 	w.patch(node, `{"spec":{"unschedulable":true}}`)
 	w.succeeds(restoreQuorum)
 	w.expectDaemons(oneMon)
@@ -246,7 +246,7 @@ func TestRebuildWithoutANodeAnOSDAndAFilesystem(t *testing.T) {
 	w := withoutQuorum(t)
 	w.answers["fsid of osd.1"] = "other"
 	w.answers["stat mds1_inotable"] = "size 34"
-	w.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "new", Labels: map[string]string{corev1.LabelHostname: "new"}},
+	w.add(&corev1.Node{Name: "new", Labels: map[string]string{corev1.LabelHostname: "new"},
 		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}})
 	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-a"), `{"spec":{"template":{"spec":{"nodeSelector":{"kubernetes.io/hostname":"lost"}}}}}`)
 	w.refuses("needs node lost", restoreQuorum)
@@ -417,7 +417,7 @@ func TestNodeReportIsNoRestoration(t *testing.T) {
 func TestRestoredZoneKeepsItsRecord(t *testing.T) {
 	const progress = record.InConfigMap[map[string]string]("rook-ceph-zone-z-record")
 	w := newWorld(t)
-	zone := &cephv1.CephObjectZone{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "z", Finalizers: []string{"a/b"}}}
+	zone := &cephv1.CephObjectZone{Namespace: ns, Name: "z", Finalizers: []string{"a/b"}}
 	w.add(zone)
 	cm := &corev1.ConfigMap{ObjectMeta: named(progress.Name()), Data: progress.Data(map[string]string{"uid": string(zone.UID), "id": "kept"})}
 	cm.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(zone, cephv1.SchemeGroupVersion.WithKind("CephObjectZone"))}
@@ -437,7 +437,7 @@ func TestRestoredZoneKeepsItsRecord(t *testing.T) {
 func withDeletedPool(t *testing.T) *world {
 	w := newWorld(t)
 	c := get[cephv1.CephCluster](w, "c")
-	pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "p", Finalizers: []string{"a/b"}}}
+	pool := &cephv1.CephBlockPool{Namespace: ns, Name: "p", Finalizers: []string{"a/b"}}
 	w.add(pool)
 	w.patch(c, `{"metadata":{"finalizers":["a/b"]}}`)
 	w.must(w.Delete(t.Context(), pool))
@@ -500,7 +500,7 @@ func TestDestroyNeverGuessesTheCluster(t *testing.T) {
 	}
 	w.refuses("confirm it with", destroyFromContext("default"))
 	w.refuses("with -n", destroyFromContext("staging"))
-	w.add(&cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "staging", Name: "c"}})
+	w.add(&cephv1.CephCluster{Namespace: "staging", Name: "c"})
 	w.refuses("with -n", destroyFromContext("staging"))
 	w.refuses("with -n", destroyFromContext("default"))
 }

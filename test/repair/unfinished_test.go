@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -100,7 +99,7 @@ func TestSecondRestoreCreatesWhatWasRefused(t *testing.T) {
 		lost.contains(done.Notes, "PersistentVolumeClaim rook-ceph/data was not created", "exceeded quota", "it needs ObjectBucket ob", "it needs ObjectBucketClaim app/b")
 		lost.contains(done.Err(), "4 of the applications' objects")
 	}
-	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "old"}}
+	volume := &corev1.PersistentVolume{Name: "old"}
 	if !lost.exists(volume) || volume.Spec.ClaimRef.Name != "data" || volume.Spec.ClaimRef.UID != "" {
 		t.Errorf("claimRef = %v, want the volume reserved by name", volume.Spec.ClaimRef)
 	}
@@ -305,7 +304,7 @@ func TestSecondRestoreReportsAReleasedVolume(t *testing.T) {
 	lost.forbid("PersistentVolumeClaim")
 	lost.succeeds(lost.restore)
 	lost.forbid()
-	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "old"}}
+	volume := &corev1.PersistentVolume{Name: "old"}
 	lost.patch(volume, `{"spec":{"claimRef":{"uid":"other"}}}`)
 	lost.must(lost.Status().Patch(t.Context(), volume, client.RawPatch(types.MergePatchType, []byte(`{"status":{"phase":"Released"}}`))))
 	lost.contains(lost.succeeds(lost.restore).Notes, "rook-ceph/data was not created", "was released", "reclaim policy to Retain")

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -23,7 +22,7 @@ const (
 
 // pv returns the CephFS PersistentVolume "pv" of a subvolume in filesystem f, whose ID is 7. attributes are added to its own.
 func pv(uuid string, attributes map[string]string) *corev1.PersistentVolume {
-	v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+	v := &corev1.PersistentVolume{Name: "pv"}
 	v.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "x.cephfs.csi.ceph.com", VolumeHandle: "0001-0009-rook-ceph-0000000000000007-" + uuid,
 		VolumeAttributes: map[string]string{"clusterID": ns, "fsName": "f"}}
 	maps.Copy(v.Spec.CSI.VolumeAttributes, attributes)

@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -199,7 +198,7 @@ func maintenanceCopy() disruption {
 				return false, err
 			}
 			zero := int32(0)
-			c := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: env.ns, Labels: d.Labels}, Spec: d.Spec}
+			c := &appsv1.Deployment{Name: name, Namespace: env.ns, Labels: d.Labels, Spec: d.Spec}
 			c.Spec.Replicas = &zero
 			return false, env.client.Create(ctx, c)
 		case 12:
@@ -308,7 +307,7 @@ func deploymentDeleted() disruption {
 		name:     "the Deployment is deleted",
 		mayAbort: true,
 		happen: func(ctx context.Context, env *testEnv, _ int) (bool, error) {
-			return true, env.client.Delete(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(3), Namespace: env.ns}})
+			return true, env.client.Delete(ctx, &appsv1.Deployment{Name: spec.Name(3), Namespace: env.ns})
 		},
 		checkEnd: func(ctx context.Context, env *testEnv) error {
 			m, err := cephosd.New(env.ceph).Dump(ctx)
@@ -401,7 +400,7 @@ func clusterDeleted(how deletion) disruption {
 			}
 
 			// Only pool resources would block an unconfirmed deletion, and there are none.
-			return true, env.client.Delete(ctx, &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: env.ns}})
+			return true, env.client.Delete(ctx, &cephv1.CephCluster{Name: "rook-ceph", Namespace: env.ns})
 		},
 		checkEnd: func(ctx context.Context, env *testEnv) error {
 			var cl cephv1.CephCluster

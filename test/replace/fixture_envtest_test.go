@@ -15,9 +15,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -175,13 +173,13 @@ func (r *rig) killOperator() {
 func (r *rig) createCluster(change ...func(*cephv1.CephCluster)) {
 	r.t.Helper()
 	cl := &cephv1.CephCluster{
-		ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: r.ns},
+		Name: "rook-ceph", Namespace: r.ns,
 		Spec: cephv1.ClusterSpec{
 			CephVersion:     cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"},
 			DataDirHostPath: "/var/lib/rook",
 			Mgr:             cephv1.MgrSpec{Count: 1},
 			CrashCollector:  cephv1.CrashCollectorSpec{Disable: true},
-			Storage:         cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}},
+			Storage:         cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: new(true)}},
 		},
 	}
 

@@ -50,14 +50,14 @@ func (stepBuilder) setUp(o clusterOptions) []kittest.Act {
 func (stepBuilder) createCluster(o clusterOptions) kittest.Act {
 	return step.act("create", func(ctx context.Context, env *testEnv) error {
 		cl := &cephv1.CephCluster{
-			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: env.ns},
+			Name: "rook-ceph", Namespace: env.ns,
 			Spec: cephv1.ClusterSpec{
 				CephVersion:     cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"},
 				DataDirHostPath: "/var/lib/rook",
 				Mon:             cephv1.MonSpec{Count: 1},
 				Mgr:             cephv1.MgrSpec{Count: 1},
 				CrashCollector:  cephv1.CrashCollectorSpec{Disable: true},
-				Storage:         cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}},
+				Storage:         cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: new(true)}},
 			},
 		}
 
@@ -219,7 +219,7 @@ func (stepBuilder) cancelReplacement(ids ...int) kittest.Act {
 
 func (stepBuilder) deleteJob(name string) kittest.Act {
 	return step.act("delete Job "+name, func(ctx context.Context, env *testEnv) error {
-		return env.client.Delete(ctx, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: name}})
+		return env.client.Delete(ctx, &batchv1.Job{Namespace: env.ns, Name: name})
 	})
 }
 

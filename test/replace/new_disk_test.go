@@ -10,7 +10,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -37,7 +36,7 @@ func (stepBuilder) changeFirstDisk(node string, change func(*sim.Disk)) kittest.
 // createPVOnFirstDisk makes a local block volume of the first disk of a node.
 func (stepBuilder) createPVOnFirstDisk(node string) kittest.Act {
 	return step.act("a PersistentVolume is made of the disk of "+node, func(ctx context.Context, env *testEnv) error {
-		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "vm-disk"}}
+		pv := &corev1.PersistentVolume{Name: "vm-disk"}
 		pv.Spec.VolumeMode = new(corev1.PersistentVolumeBlock)
 		pv.Spec.Local = &corev1.LocalVolumeSource{Path: env.sim.Disks(node)[0].Links[0]}
 		pv.Spec.NodeAffinity = &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{
@@ -63,7 +62,7 @@ func TestNewDiskIsCheckedBeforeTheDestroy(t *testing.T) {
 	onUSB := func(d *sim.Disk) { d.Inventory = &device.Inventory{Rejected: []string{device.OnUSB}} }
 	locked := func(d *sim.Disk) { d.Inventory = &device.Inventory{Rejected: []string{device.Locked}} }
 	deleteVolume := step.act("the PersistentVolume is deleted", func(ctx context.Context, env *testEnv) error {
-		return env.client.Delete(ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "vm-disk"}})
+		return env.client.Delete(ctx, &corev1.PersistentVolume{Name: "vm-disk"})
 	})
 
 	for name, c := range map[string]struct {
@@ -345,7 +344,7 @@ func TestRebuildBadInput(t *testing.T) {
 	purgeAndWipe := step.act("the user purges osd.2, deletes its Deployment and wipes its device", func(ctx context.Context, env *testEnv) error {
 		disk := env.sim.Disks("n3")[0]
 		env.sim.Replacing(func(*sim.Replacements) { disk.OSD = nil })
-		deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: spec.Name(2)}}
+		deployment := &appsv1.Deployment{Namespace: env.ns, Name: spec.Name(2)}
 		return errors.Join(cephosd.PurgeUnchecked(2).Do(ctx, env.ceph), env.client.Delete(ctx, deployment))
 	})
 	refusedLongAgo := step.annotate(names.ReplaceRefusedSinceAnnotation, "2001-01-01T00:00:00Z", 2)

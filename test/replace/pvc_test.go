@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -27,7 +26,7 @@ import (
 type deviceSet = cephv1.StorageClassDeviceSet
 
 func claimTemplate(name, class, size string) cephv1.VolumeClaimTemplate {
-	return cephv1.VolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeClaimSpec{
+	return cephv1.VolumeClaimTemplate{Name: name, Spec: corev1.PersistentVolumeClaimSpec{
 		StorageClassName: &class,
 		VolumeMode:       new(corev1.PersistentVolumeBlock),
 		AccessModes:      []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
@@ -200,7 +199,7 @@ func TestPVCCases(t *testing.T) {
 	})
 
 	allowExpansion := step.act("allow expansion", func(ctx context.Context, env *testEnv) error {
-		return env.client.Create(ctx, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, AllowVolumeExpansion: new(true)})
+		return env.client.Create(ctx, &storagev1.StorageClass{Name: "fast", AllowVolumeExpansion: new(true)})
 	})
 
 	markOSD1RemoveFirst := step.withPVCsOf(1, "mark its PVC", func(ctx context.Context, env *testEnv, m deviceset.Member) error {
@@ -214,7 +213,7 @@ func TestPVCCases(t *testing.T) {
 	deletePVCsOfOSD1 := step.withPVCsOf(1, "delete its PVCs", func(ctx context.Context, env *testEnv, m deviceset.Member) error {
 		return errors.Join(
 			env.client.Delete(ctx, m.PVC),
-			env.client.Delete(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: m.Volumes.DB}}),
+			env.client.Delete(ctx, &corev1.PersistentVolumeClaim{Namespace: env.ns, Name: m.Volumes.DB}),
 		)
 	})
 

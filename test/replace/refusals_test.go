@@ -148,7 +148,7 @@ func TestEveryRefusalIsReported(t *testing.T) {
 		}
 	}
 
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	cl := &cephv1.CephCluster{Namespace: "ns", Name: "c"}
 	for reason, changes := range byReason {
 		for i, change := range changes {
 			req := validRequest()
@@ -160,7 +160,7 @@ func TestEveryRefusalIsReported(t *testing.T) {
 			}
 
 			// The first reconcile emits the Warnings, and records the refusal on the Deployment.
-			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
+			d := &appsv1.Deployment{Namespace: "ns", Name: spec.Name(5)}
 			state := plan.State{ID: 5, Requested: true, CephAnswered: true, Refusal: refusal}
 			firstPlan := replace.Effect(cl, observe.Observed{Deployment: d, State: state}, plan.Next(state))
 			expectWarnings(t, reason, d, firstPlan.Events, refusal.Message)
@@ -184,8 +184,8 @@ func TestEveryRefusalIsReported(t *testing.T) {
 // A do-not-reconcile Deployment is not modified, but the refusal is still reported once each time
 // the label is set.
 func TestFencedRequestIsReported(t *testing.T) {
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
+	cl := &cephv1.CephCluster{Namespace: "ns", Name: "c"}
+	d := &appsv1.Deployment{Namespace: "ns", Name: spec.Name(5)}
 	state := plan.State{ID: 5, Requested: true, CephAnswered: true, DoNotReconcile: true}
 	observed := replace.OverviewState{Entries: []replace.Entry{{State: state, Action: plan.Next(state), Deployment: d}}}
 
@@ -302,8 +302,8 @@ func TestRefused(t *testing.T) {
 				}
 				zero := int32(0)
 				clone := &appsv1.Deployment{
-					ObjectMeta: metav1.ObjectMeta{Name: d.Name + "-maintenance", Namespace: d.Namespace, Labels: d.Labels},
-					Spec:       d.Spec,
+					Name: d.Name + "-maintenance", Namespace: d.Namespace, Labels: d.Labels,
+					Spec: d.Spec,
 				}
 				clone.Spec.Replicas = &zero
 				return env.client.Create(ctx, clone)

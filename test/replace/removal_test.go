@@ -11,7 +11,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -115,7 +114,7 @@ func TestRemovalCases(t *testing.T) {
 	})
 	killN2 := changeEnv(func(env *testEnv) { env.sim.Kill("n2") })
 	cordonN2 := step.act("cordon n2", func(ctx context.Context, env *testEnv) error {
-		return env.client.Patch(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}},
+		return env.client.Patch(ctx, &corev1.Node{Name: "n2"},
 			client.RawPatch(types.MergePatchType, []byte(`{"spec":{"unschedulable":true}}`)))
 	})
 
@@ -150,7 +149,7 @@ func TestRemovalCases(t *testing.T) {
 	deleteDeploymentsOfN4 := step.act("delete the Deployments of n4", func(ctx context.Context, env *testEnv) (err error) {
 		for _, id := range []int{6, 7} {
 			env.requested[id] = true
-			err = errors.Join(err, env.client.Delete(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: spec.Name(id)}}))
+			err = errors.Join(err, env.client.Delete(ctx, &appsv1.Deployment{Namespace: env.ns, Name: spec.Name(id)}))
 		}
 		return err
 	})

@@ -122,8 +122,8 @@ func TestSwapWithoutTheField(t *testing.T) {
 	// is deleted too, because the scan would wait for that, and the Deployment would be back first.
 	deleteDeploymentAndRescan := step.act("delete the Deployment of osd.2, and rescan", func(ctx context.Context, env *testEnv) error {
 		for _, object := range []client.Object{
-			&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: spec.Name(2)}},
-			&batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: spec.JobName("n3")}},
+			&appsv1.Deployment{Namespace: env.ns, Name: spec.Name(2)},
+			&batchv1.Job{Namespace: env.ns, Name: spec.JobName("n3")},
 		} {
 			if err := env.client.Delete(ctx, object, client.PropagationPolicy(metav1.DeletePropagationBackground)); err != nil {
 				return err

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -270,7 +269,7 @@ func TestSavedStateRemoved(t *testing.T) {
 		}))
 	})
 	purge := step.act("purge the OSD by hand", func(ctx context.Context, env *testEnv) error {
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: spec.Name(3)}}
+		d := &appsv1.Deployment{Namespace: env.ns, Name: spec.Name(3)}
 		return errors.Join(cephosd.PurgeUnchecked(3).Do(ctx, env.ceph), env.client.Delete(ctx, d))
 	})
 	swapAndRemove := swapOSD3And(remove(names.ReplacementStateAnnotation))

@@ -69,8 +69,8 @@ func TestMonSpec(t *testing.T) {
 
 // Zone a has its own PVC template. The mons of zone b, and those without a zone, use the shared template.
 func TestMonVolumeClaimTemplates(t *testing.T) {
-	own := &VolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Name: "own"}}
-	shared := &VolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Name: "shared"}}
+	own := &VolumeClaimTemplate{Name: "own"}
+	shared := &VolumeClaimTemplate{Name: "shared"}
 	mon := MonSpec{VolumeClaimTemplate: shared, Zones: []MonZoneSpec{{Name: "a", VolumeClaimTemplate: own}, {Name: "b"}}}
 
 	for zone, want := range map[string]*VolumeClaimTemplate{"a": own, "b": shared, "": shared} {

@@ -1,5 +1,7 @@
 package v1
 
+import "slices"
+
 // ProtocolSpec specifies which interfaces gateways offer.
 type ProtocolSpec struct {
 	// EnableAPIs are the interfaces to offer (RGW's rgw_enable_apis). Default: all of them. It overrides s3.enabled.
@@ -178,12 +180,7 @@ type SSLOptionsSpec struct {
 // unless s3.enabled is false.
 func (p *ProtocolSpec) IsS3Enabled() bool {
 	if len(p.EnableAPIs) > 0 {
-		for _, api := range p.EnableAPIs {
-			if api == "s3" {
-				return true
-			}
-		}
-		return false
+		return slices.Contains(p.EnableAPIs, "s3")
 	}
 	return p.S3 == nil || p.S3.Enabled == nil || *p.S3.Enabled
 }

@@ -1,6 +1,8 @@
 package v1
 
 import (
+	"maps"
+
 	corev1 "k8s.io/api/core/v1"
 )
 
@@ -137,12 +139,8 @@ func mergeStrings[M ~map[string]string](base, top M) M {
 		return nil
 	}
 	out := make(M, len(base)+len(top))
-	for k, v := range base {
-		out[k] = v
-	}
-	for k, v := range top {
-		out[k] = v
-	}
+	maps.Copy(out, base)
+	maps.Copy(out, top)
 	return out
 }
 

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
@@ -53,7 +51,7 @@ func (users) Teardown(c *cephv1.CephClient, _ access.Cluster, exists bool) kit.P
 }
 
 // app is the object under test. Its Ceph user is client.app.
-var app = &cephv1.CephClient{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: "app"}}
+var app = &cephv1.CephClient{Namespace: childtest.Namespace, Name: "app"}
 
 func inCeph(change func(*cephtest.Cluster)) kittest.Act {
 	return kittest.Act{Name: "change Ceph", Do: func(_ context.Context, w *kittest.World) error {

@@ -27,7 +27,7 @@ func realCluster(t *testing.T) *Cluster {
 		t.Fatal(err)
 	}
 	key := ""
-	for _, l := range strings.Split(string(b), "\n") {
+	for l := range strings.SplitSeq(string(b), "\n") {
 		if k, v, ok := strings.Cut(l, "="); ok && strings.TrimSpace(k) == "key" {
 			key = strings.TrimSpace(v)
 		}

@@ -84,10 +84,8 @@ type ModuleStatus struct {
 // On reports whether a module is enabled or always on.
 func (m Modules) On(name string) bool {
 	for _, list := range [][]string{m.AlwaysOn, m.Enabled} {
-		for _, n := range list {
-			if n == name {
-				return true
-			}
+		if slices.Contains(list, name) {
+			return true
 		}
 	}
 	return false

@@ -5,6 +5,7 @@ package mon
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -85,12 +86,7 @@ type Quorum struct {
 
 // In reports whether the mon of that name is in quorum.
 func (q Quorum) In(name string) bool {
-	for _, n := range q.Names {
-		if n == name {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(q.Names, name)
 }
 
 // Absent returns the mons that are out of quorum, as "mon.a".

@@ -76,10 +76,10 @@ func Secret(cluster podspec.Cluster, user User, key ceph.Secret) *corev1.Secret 
 // Opaque returns an operator-managed Secret with the given data.
 func Opaque(c podspec.Cluster, name string, data map[string][]byte) *corev1.Secret {
 	return &corev1.Secret{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner}},
-		Type:       identity.SecretType,
-		Data:       data,
+		APIVersion: "v1", Kind: "Secret",
+		Name: name, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner},
+		Type: identity.SecretType,
+		Data: data,
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -61,13 +60,13 @@ func (ps Plugins) Successors(ctx context.Context, live client.Reader) ([]kit.Obj
 	maps.Copy(images, ps.Images())
 	if !maps.Equal(images, chartImages.Data) {
 		imageSet = keptImageSet
-		objects = append(objects, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: imageSet}, Data: images})
+		objects = append(objects, &corev1.ConfigMap{Namespace: namespace, Name: imageSet, Data: images})
 	}
 
 	if mappings := convertMappings(peerMappings.Data[mappingKey]); len(mappings) > 0 {
 		objects = append(objects, &csiv1.ClientProfileMapping{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: mappingConfigMap},
-			Spec:       csiv1.ClientProfileMappingSpec{Mappings: mappings},
+			Namespace: namespace, Name: mappingConfigMap,
+			Spec: csiv1.ClientProfileMappingSpec{Mappings: mappings},
 		})
 	}
 
@@ -149,7 +148,7 @@ func (p Plugin) WritesLogFiles() bool {
 // The settings come from the workloads, and not from the operator's ConfigMap. That ConfigMap lacks the defaults of Rook's
 // release, and the migration overwrites it.
 func (p Plugin) Driver() (*csiv1.Driver, error) {
-	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}, Spec: p.driverSpec()}
+	driver := &csiv1.Driver{Namespace: p.Namespace, Name: p.Name, Spec: p.driverSpec()}
 	built, err := layout.Build(layout.Input{Name: p.Name, Namespace: p.Namespace, Spec: layout.Merge(driver.Spec, nil), Images: layout.BuiltInImages()})
 	if err != nil {
 		return driver, err

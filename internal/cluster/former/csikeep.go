@@ -121,11 +121,10 @@ func (r Running) keptImages(pods Plugin) *corev1.ConfigMap {
 	if maps.Equal(images, r.Images) {
 		return nil
 	}
-	return &corev1.ConfigMap{Data: images, ObjectMeta: metav1.ObjectMeta{
+	return &corev1.ConfigMap{Data: images,
 		Namespace:       r.Driver.Namespace,
 		Name:            keptImageSet + "-" + r.Driver.Name,
-		OwnerReferences: []metav1.OwnerReference{layout.OwnerReference(r.Driver)},
-	}}
+		OwnerReferences: []metav1.OwnerReference{layout.OwnerReference(r.Driver)}}
 }
 
 // build returns the workloads that Castellan would create for spec.

@@ -6,7 +6,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/kubernetes/scheme"
 
@@ -23,10 +22,10 @@ import (
 
 // encryptedOSD renders the one daemon that runs all three images: Ceph's, the node image and the operator's own.
 func encryptedOSD(op pods.Operator) *appsv1.Deployment {
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
+	cl := &cephv1.CephCluster{Namespace: "ns"}
 	cl.Spec.CephVersion.Image = "ceph"
 	cl.Spec.CephVersion.ImagePullPolicy = corev1.PullAlways
-	osd := spec.OSD{Record: wire.OSD{Encrypted: true, Volumes: &wire.Volumes{PVCs: wire.PVCs{Data: "data"}}}}
+	osd := spec.OSD{Record: wire.OSD{Encrypted: true, Volumes: &wire.Volumes{Data: "data"}}}
 	return pods.Stamp(spec.Deployment(pods.Cluster(cl, op, settings.Settings{}, "fsid", ""), osd, podspec.User{}), op.Image)
 }
 
@@ -54,7 +53,7 @@ func TestHelpersArePulledLikeTheOperator(t *testing.T) {
 // The OSD's ServiceAccount has the pull secret "ceph". A pod that needs the operator's pull secret too must list both.
 func TestAddPullSecrets(t *testing.T) {
 	store, err := kittest.NewStore(scheme.Scheme, &corev1.ServiceAccount{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.ServiceAccount}, ImagePullSecrets: []corev1.LocalObjectReference{{Name: "ceph"}},
+		Namespace: "ns", Name: spec.ServiceAccount, ImagePullSecrets: []corev1.LocalObjectReference{{Name: "ceph"}},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -22,7 +20,7 @@ import (
 // Such a volume must block the forced deletion of a RADOS namespace, as it does that of a pool.
 func TestMappedVolumeBlocksForcedNamespaceDeletion(t *testing.T) {
 	namespace := parse[radosNamespace]("a", "blockPoolName: p, clusterID: here")
-	mapping := &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Name: "dr"}, Spec: csiv1.ClientProfileMappingSpec{
+	mapping := &csiv1.ClientProfileMapping{Name: "dr", Spec: csiv1.ClientProfileMappingSpec{
 		Mappings: []csiv1.MappingsSpec{{LocalClientProfile: "here", RemoteClientProfile: "there"}},
 	}}
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/yaml"
 
@@ -82,7 +81,7 @@ func reconcilePool(t *testing.T, f *childtest.Fixture, s scenario) {
 	do(s.before)
 	r := DefinePool(f.Reader()).Reconciler(kit.Env{Client: f.Client})
 	for range 4 {
-		_, _ = r.Reconcile(logr.NewContext(t.Context(), logr.Discard()), reconcile.Request{NamespacedName: kit.Key{Namespace: childtest.Namespace, Name: "p"}})
+		_, _ = r.Reconcile(logr.NewContext(t.Context(), logr.Discard()), reconcile.Request{Namespace: childtest.Namespace, Name: "p"})
 	}
 	do(s.after)
 }
@@ -124,7 +123,7 @@ func blocked(obj kit.Object, reason string, words ...string) kittest.Act {
 
 // volume returns the RBD PersistentVolume pv-<clusterID>. attribute is the one that names the pool: pool or dataPool.
 func volume(clusterID, attribute, poolName string) *corev1.PersistentVolume {
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv-" + clusterID}}
+	pv := &corev1.PersistentVolume{Name: "pv-" + clusterID}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{
 		Driver:           "rook-ceph.rbd.csi.ceph.com",
 		VolumeAttributes: map[string]string{"clusterID": clusterID, attribute: poolName},

@@ -3,15 +3,13 @@ package block
 import (
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 )
 
 func TestGatewaysBlockTheDeletionOfTheirPool(t *testing.T) {
-	p := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Name: "state"}}
-	gw := &cephv1.CephNVMeOFGateway{ObjectMeta: metav1.ObjectMeta{Name: "gw"}}
+	p := &cephv1.CephBlockPool{Name: "state"}
+	gw := &cephv1.CephNVMeOFGateway{Name: "gw"}
 	p.Spec.Name = cephv1.NVMeOFPoolName
 	p.Spec.Replicated.Size = 3
 	f := childtest.New(t, DefinePool)

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -263,7 +262,7 @@ func (namespaceController) Teardown(obj *radosNamespace, _ access.Cluster, obser
 		remove = append(remove, removeNamespace{observed.At})
 	} else if observed.RemoveProfile {
 		remove = append(remove, kit.Delete{Object: &csiv1.ClientProfile{
-			ObjectMeta: metav1.ObjectMeta{Namespace: observed.Profile.Namespace, Name: observed.Profile.Name, UID: observed.Profile.UID},
+			Namespace: observed.Profile.Namespace, Name: observed.Profile.Name, UID: observed.Profile.UID,
 		}})
 	}
 

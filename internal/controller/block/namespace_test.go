@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/access/child"
@@ -21,7 +20,7 @@ import (
 )
 
 func profile(id string) *csiv1.ClientProfile {
-	return &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: id}}
+	return &csiv1.ClientProfile{Name: id}
 }
 
 // profileHas checks the RADOS namespace and the node Secret of the ClientProfile id.
@@ -62,7 +61,7 @@ func TestNamespaceLifecycle(t *testing.T) {
 		namespacesOf(p.Name, tenant.Name),
 		profileHas(id, tenant.Name, "rook-csi-rbd-node"),
 
-		childtest.Create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "own", Annotations: map[string]string{clientprofile.RBDNodeAnnotation: "true"}}}),
+		childtest.Create(&corev1.Secret{Name: "own", Annotations: map[string]string{clientprofile.RBDNodeAnnotation: "true"}}),
 		profileHas(id, tenant.Name, "own"),
 
 		runRBD("create --pool=replicapool --namespace=namespace-a --image=a", "create --pool=replicapool --image=a"),

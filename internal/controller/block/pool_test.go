@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
@@ -592,11 +591,10 @@ func TestUnusedRules(t *testing.T) {
 func TestOwnerIsFoundBesideAnUnreadableFilesystem(t *testing.T) {
 	p := blockPool("p", `replicated: {size: 3}`)
 	p.Status.PoolID = 2
-	owner := &cephv1.CephFilesystem{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: "owner"}}
+	owner := &cephv1.CephFilesystem{Namespace: p.Namespace, Name: "owner"}
 	owner.Spec.DataPools = make([]cephv1.NamedPoolSpec, 1)
-	unreadable := &cephv1.CephFilesystem{ObjectMeta: metav1.ObjectMeta{
-		Namespace: p.Namespace, Name: "unreadable", Annotations: map[string]string{names.UnreadableAnnotation: "spec: invalid"},
-	}}
+	unreadable := &cephv1.CephFilesystem{
+		Namespace: p.Namespace, Name: "unreadable", Annotations: map[string]string{names.UnreadableAnnotation: "spec: invalid"}}
 
 	f := childtest.New(t)
 	f.Play(t,

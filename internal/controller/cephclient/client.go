@@ -452,14 +452,12 @@ func planSecret(next *cephv1.CephClient, observed state, user auth.Entity) (plan
 	data["userID"] = []byte(next.ClientName())
 	data["userKey"] = key
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       next.Namespace,
-			Name:            next.SecretName(),
-			Annotations:     map[string]string{"cephx-keyring": ""},
-			OwnerReferences: []metav1.OwnerReference{names.Owner(next, cephv1.SchemeGroupVersion.WithKind("CephClient"))},
-		},
-		Type: secretType,
-		Data: data,
+		Namespace:       next.Namespace,
+		Name:            next.SecretName(),
+		Annotations:     map[string]string{"cephx-keyring": ""},
+		OwnerReferences: []metav1.OwnerReference{names.Owner(next, cephv1.SchemeGroupVersion.WithKind("CephClient"))},
+		Type:            secretType,
+		Data:            data,
 	}
 	former.KeepAdminKeys(secret, observed.Secret)
 	plan.Apply = []kit.Object{secret}

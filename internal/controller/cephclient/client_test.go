@@ -26,13 +26,13 @@ import (
 // newClient returns a CephClient. user is its spec.name; with "", the user is named after the object.
 func newClient(name, user string) *cephv1.CephClient {
 	return &cephv1.CephClient{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: childtest.Namespace},
-		Spec:       cephv1.ClientSpec{Name: user, Caps: map[string]string{"mon": "profile rbd"}},
+		Name: name, Namespace: childtest.Namespace,
+		Spec: cephv1.ClientSpec{Name: user, Caps: map[string]string{"mon": "profile rbd"}},
 	}
 }
 
 func secret(name string) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	return &corev1.Secret{Name: name}
 }
 
 // published checks that a Secret holds the working key of a user with the given mon caps.
@@ -210,7 +210,7 @@ func TestAdoptionKeepsTheKey(t *testing.T) {
 // While a volume names the Secret and its user has a session with a mon, neither a rotation nor a deletion revokes the key.
 func TestMountedKeyIsNotRevoked(t *testing.T) {
 	f, c := childtest.New(t, Define), newClient("app", "")
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+	pv := &corev1.PersistentVolume{Name: "pv"}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{NodeStageSecretRef: &corev1.SecretReference{Namespace: c.Namespace, Name: c.SecretName()}}
 	connect := func(mon string) kittest.Act {
 		return kittest.Act{Name: "connect", Do: func(context.Context, *kittest.World) error {
@@ -256,7 +256,7 @@ func TestMountedKeyIsNotRevoked(t *testing.T) {
 // An edit that would remove a Secret waits until no PersistentVolume names that Secret.
 func TestSecretOfAVolumeStays(t *testing.T) {
 	c := newClient("app", "")
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+	pv := &corev1.PersistentVolume{Name: "pv"}
 	pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: "data", UID: "u"}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{NodeStageSecretRef: &corev1.SecretReference{Namespace: c.Namespace, Name: c.SecretName()}}
 

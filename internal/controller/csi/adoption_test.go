@@ -70,7 +70,7 @@ func TestFormerOwnersDoNotTakeSharedObjects(t *testing.T) {
 			files.Data = map[string]string{clusterconfig.ConfigKey: `[{"clusterID":"by-hand"}]`}
 
 			play(t, world,
-				create(files, &csiv1.CephConnection{ObjectMeta: metav1.ObjectMeta{Name: "conn", OwnerReferences: refs}}),
+				create(files, &csiv1.CephConnection{Name: "conn", OwnerReferences: refs}),
 				remove(owner),
 			)
 
@@ -213,7 +213,7 @@ func TestAccountsOfOtherInstallationsAreFound(t *testing.T) {
 func TestMissingPrerequisiteKeepsPods(t *testing.T) {
 	for want, edit := range map[string]func(*csiv1.Driver){
 		"ServiceAccount typo": func(d *csiv1.Driver) {
-			d.Spec.NodePlugin = &csiv1.NodePluginSpec{PodCommonSpec: csiv1.PodCommonSpec{ServiceAccountName: new("typo")}}
+			d.Spec.NodePlugin = &csiv1.NodePluginSpec{ServiceAccountName: new("typo")}
 		},
 		"ConfigMap typo": func(d *csiv1.Driver) {
 			d.Spec.Encryption = &csiv1.EncryptionSpec{ConfigMapName: corev1.LocalObjectReference{Name: "typo"}}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -49,7 +48,7 @@ func TestCrashConfig(t *testing.T) {
 
 // The lifecycle of a Driver, with a crash at every effect.
 func TestCrashDriver(t *testing.T) {
-	driver := &csiv1.Driver{ObjectMeta: named("rbd.csi.ceph.com"), Spec: csiv1.DriverSpec{DeployCsiAddons: ptr.To(true)}}
+	driver := &csiv1.Driver{ObjectMeta: named("rbd.csi.ceph.com"), Spec: csiv1.DriverSpec{DeployCsiAddons: new(true)}}
 	var accounts []client.Object
 	for _, name := range []string{"csi-rbd-ctrlplugin-sa", "csi-rbd-nodeplugin-sa"} {
 		accounts = append(accounts, &corev1.ServiceAccount{ObjectMeta: named(name)})
@@ -62,9 +61,9 @@ func TestCrashDriver(t *testing.T) {
 			{Name: "a driver without accounts", Do: create(driver)},
 			{Name: "accounts", Do: create(accounts...)},
 			{Name: "defaults", Do: create(config)},
-			{Name: "attachRequired changes", Do: update(driver, func(d *csiv1.Driver) { d.Spec.AttachRequired = ptr.To(false) })},
+			{Name: "attachRequired changes", Do: update(driver, func(d *csiv1.Driver) { d.Spec.AttachRequired = new(false) })},
 			{Name: "addons off, liveness on", Do: update(driver, func(d *csiv1.Driver) {
-				d.Spec.DeployCsiAddons = ptr.To(false)
+				d.Spec.DeployCsiAddons = new(false)
 				d.Spec.Liveness = &csiv1.LivenessSpec{MetricsPort: 8080}
 			})},
 			{Name: "the driver is deleted", Do: remove(driver)},

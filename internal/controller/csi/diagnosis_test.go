@@ -17,14 +17,14 @@ import (
 // A pod is diagnosed only once its workload is stuck. The first reconcile records the pod counts, and the second finds
 // them unchanged.
 func TestDriverPodIsDiagnosed(t *testing.T) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{"app": "rbd.csi.ceph.com-ctrlplugin"}}}
+	pod := &corev1.Pod{Namespace: "ns", Name: "p", Labels: map[string]string{"app": "rbd.csi.ceph.com-ctrlplugin"}}
 	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}}}}
 	api, err := kittest.NewStore(clientgoscheme.Scheme, pod)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
+	driver := &csiv1.Driver{Namespace: "ns"}
 	state := driverState{deployment: &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: pod.Labels}}}}
 	for _, wantDiagnosis := range []bool{false, true} {
 		if err := (&driverController{live: api.Client()}).observePods(t.Context(), driver, &state); err != nil {
@@ -41,14 +41,14 @@ func TestDriverPodIsDiagnosed(t *testing.T) {
 // either, which must not hide why no volume can be mounted.
 func TestCrashingNodePluginsAreNoRollout(t *testing.T) {
 	labels := func(plugin string) map[string]string { return map[string]string{"app": "rbd.csi.ceph.com-" + plugin} }
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: labels("nodeplugin")}}
+	pod := &corev1.Pod{Namespace: "ns", Name: "p", Labels: labels("nodeplugin")}
 	crash := &corev1.ContainerStateTerminated{ExitCode: 255, Message: "modprobe: FATAL: Module rbd not found"}
 	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{LastTerminationState: corev1.ContainerState{Terminated: crash}}}
 	api, err := kittest.NewStore(clientgoscheme.Scheme, pod)
 	if err != nil {
 		t.Fatal(err)
 	}
-	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
+	driver := &csiv1.Driver{Namespace: "ns"}
 	state := driverState{
 		deployment: &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: labels("ctrlplugin")}}},
 		daemonSet: &appsv1.DaemonSet{
@@ -127,7 +127,7 @@ func TestWhichControllerPodsAreFailing(t *testing.T) {
 // pod would keep an update from starting any controller.
 func TestControllerPodOfALostNodeIsDeleted(t *testing.T) {
 	for ready, wantForced := range map[corev1.ConditionStatus]bool{corev1.ConditionUnknown: true, corev1.ConditionTrue: false} {
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+		node := &corev1.Node{Name: "n1"}
 		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}
 		driver := rotatingDriver()
 		driver.Status.ControllerPlugin = &csiv1.PodCount{Desired: 1}

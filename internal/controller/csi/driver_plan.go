@@ -115,7 +115,7 @@ func (*driverController) Plan(driver *csiv1.Driver, state driverState) kit.Plan 
 	}
 
 	if state.attachRequiredChanges(objects) {
-		old := &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: driver.Name}}
+		old := &storagev1.CSIDriver{Name: driver.Name}
 		plan.Do = append(plan.Do, kit.Delete{Object: old}, kit.Apply{Object: objects.CSIDriver})
 	} else {
 		plan.Apply = append(plan.Apply, objects.CSIDriver)
@@ -239,5 +239,5 @@ func (*driverController) Teardown(driver *csiv1.Driver, state driverState) kit.P
 	if len(state.disownActions) > 0 || !state.ownsCSIDriver(driver) {
 		return kit.Plan{Do: state.disownActions}
 	}
-	return kit.Plan{Delete: []kit.Object{&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: driver.Name, UID: state.csiDriver.UID}}}}
+	return kit.Plan{Delete: []kit.Object{&storagev1.CSIDriver{Name: driver.Name, UID: state.csiDriver.UID}}}
 }

@@ -95,7 +95,7 @@ func newFixture(t testing.TB) *fixture {
 			t.Fatal(err)
 		}
 	}
-	api, err := kittest.NewStore(scheme, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}})
+	api, err := kittest.NewStore(scheme, &corev1.Node{Name: "n1"}, &corev1.Node{Name: "n2"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func (f *fixture) world() *kittest.World {
 				&networkingv1.NetworkPolicyList{}, &storagev1.CSIDriverList{}, &corev1.ConfigMapList{})
 			// Publication timestamps vary between runs.
 			var kept []string
-			for _, line := range strings.Split(text, "\n") {
+			for line := range strings.SplitSeq(text, "\n") {
 				if !strings.Contains(line, "since") {
 					kept = append(kept, line)
 				}

@@ -45,7 +45,7 @@ func (r leaseAndPods) List(_ context.Context, list client.ObjectList, _ ...clien
 func TestLeasesOfFormerControllerPodsAreReleased(t *testing.T) {
 	renewed := kittest.Epoch()
 	pod := func(createdAfterRenewal time.Duration, phase corev1.PodPhase) corev1.Pod {
-		return corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(renewed.Add(createdAfterRenewal))}, Status: corev1.PodStatus{Phase: phase}}
+		return corev1.Pod{CreationTimestamp: metav1.NewTime(renewed.Add(createdAfterRenewal)), Status: corev1.PodStatus{Phase: phase}}
 	}
 	older := pod(-time.Hour, corev1.PodRunning)
 	newer := pod(time.Second, corev1.PodPending)
@@ -80,14 +80,12 @@ func TestLeasesOfFormerControllerPodsAreReleased(t *testing.T) {
 		}},
 	} {
 		w := world{
-			driver: &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rbd.csi.ceph.com"}},
+			driver: &csiv1.Driver{Namespace: "ns", Name: "rbd.csi.ceph.com"},
 			state:  &driverState{nodeCount: 3, opt: Options{OperatorNamespace: "ns", OperatorImage: "castellan"}},
 			lease: &coordinationv1.Lease{
-				ObjectMeta: metav1.ObjectMeta{
-					Namespace: "ns", Name: "external-attacher-leader-rbd-csi-ceph-com",
-					ManagedFields: []metav1.ManagedFieldsEntry{{Time: new(metav1.NewTime(renewed))}},
-				},
-				Spec: coordinationv1.LeaseSpec{HolderIdentity: new("old")},
+				Namespace: "ns", Name: "external-attacher-leader-rbd-csi-ceph-com",
+				ManagedFields: []metav1.ManagedFieldsEntry{{Time: new(metav1.NewTime(renewed))}},
+				Spec:          coordinationv1.LeaseSpec{HolderIdentity: new("old")},
 			},
 		}
 		if tc.change != nil {

@@ -17,7 +17,7 @@ import (
 // The node plugin's DaemonSet is gone, but one of its pods remains. The new DaemonSet waits only if that pod will end
 // soon.
 func TestNodePluginWaitsForThePodsOfADeletedOne(t *testing.T) {
-	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rbd.csi.ceph.com"}}
+	driver := &csiv1.Driver{Namespace: "ns", Name: "rbd.csi.ceph.com"}
 	for name, tc := range map[string]struct {
 		// owned gives the pod an owner reference, and deleted makes it terminating.
 		owned, deleted bool
@@ -30,9 +30,8 @@ func TestNodePluginWaitsForThePodsOfADeletedOne(t *testing.T) {
 		"on a lost node":    {owned: true, deleted: true, after: time.Minute},
 		"orphaned":          {},
 	} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
-			Namespace: "ns", Name: "old", Labels: map[string]string{"app": driver.Name + "-nodeplugin"}, Finalizers: []string{"example.com/hold"},
-		}}
+		pod := &corev1.Pod{
+			Namespace: "ns", Name: "old", Labels: map[string]string{"app": driver.Name + "-nodeplugin"}, Finalizers: []string{"example.com/hold"}}
 		if tc.owned {
 			pod.OwnerReferences = []metav1.OwnerReference{{Kind: "DaemonSet", Name: "deleted", UID: "u"}}
 		}

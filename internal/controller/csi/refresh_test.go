@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -18,7 +17,7 @@ func TestNewConfigRefreshesDriverPods(t *testing.T) {
 
 	wantRefreshed := map[string]bool{driver.Name + "-ctrlplugin": true, driver.Name + "-nodeplugin": true, "other": false}
 	for app := range wantRefreshed {
-		play(t, world, create(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: app, Labels: map[string]string{"app": app}}}))
+		play(t, world, create(&corev1.Pod{Name: app, Labels: map[string]string{"app": app}}))
 	}
 
 	lastHash := map[string]string{}

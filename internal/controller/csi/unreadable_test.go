@@ -52,7 +52,7 @@ func TestUnreadableObjectsLeaveTheFilesAlone(t *testing.T) {
 				for _, d := range Definitions(env, files, Options{}) {
 					if kit.KindOf(d.Primary) == "ConfigMap" {
 						// The error is ignored, because mappingWriter is expected to fail on an unreadable mapping.
-						_, _ = d.Reconciler(env).Reconcile(ctx, reconcile.Request{NamespacedName: kit.Key{Namespace: "ns", Name: clusterconfig.ConfigMapName}})
+						_, _ = d.Reconciler(env).Reconcile(ctx, reconcile.Request{Namespace: "ns", Name: clusterconfig.ConfigMapName})
 					}
 				}
 				f, err := files.Files(ctx, "ns")

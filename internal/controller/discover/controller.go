@@ -69,7 +69,7 @@ func Options(namespace string) kit.Options {
 // Fetch implements kit.Keyed. The settings ConfigMap is the primary resource even if it does not
 // exist, in which case defaults apply.
 func (c *Controller) Fetch(_ context.Context, key kit.Key) (*corev1.ConfigMap, error) {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}, nil
+	return &corev1.ConfigMap{Namespace: key.Namespace, Name: key.Name}, nil
 }
 
 // Observed is the input to Plan.
@@ -133,7 +133,7 @@ func (c *Controller) Plan(_ *corev1.ConfigMap, observed Observed) kit.Plan {
 	namespace := observed.Operator.Namespace
 	plan := kit.Plan{}
 	if !observed.Settings.EnableDiscovery {
-		plan.Delete = append(plan.Delete, &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: App, Namespace: namespace}})
+		plan.Delete = append(plan.Delete, &appsv1.DaemonSet{Name: App, Namespace: namespace})
 	} else {
 		daemonSet, err := DaemonSet(observed.Operator, observed.Settings)
 		if invalid, ok := errors.AsType[*KeyError](err); ok {
@@ -148,7 +148,7 @@ func (c *Controller) Plan(_ *corev1.ConfigMap, observed Observed) kit.Plan {
 	// A device ConfigMap is deleted once its node is gone. While discovery is off, Nodes is empty, so all of them are deleted.
 	for _, name := range observed.Maps {
 		if !observed.Nodes[name] {
-			plan.Delete = append(plan.Delete, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace}})
+			plan.Delete = append(plan.Delete, &corev1.ConfigMap{Name: name, Namespace: namespace})
 		}
 	}
 	return plan

@@ -2,17 +2,16 @@ package discover
 
 import (
 	"context"
+	"maps"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/node/pod/discover"
@@ -33,11 +32,11 @@ func world(t testing.TB, data map[string]string) *kittest.World {
 	c := store.Client()
 	labels := map[string]string{"app": App, "castellan.ceph.io/owned": "true"}
 	for _, o := range []client.Object{
-		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}},
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: discover.MapName("n1"), Namespace: ns, Labels: labels}},
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: discover.MapName("gone"), Namespace: ns, Labels: labels}},
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "users-own", Namespace: ns}},
-		&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: operatorDeployment, Namespace: ns}},
+		&corev1.Node{Name: "n1"}, &corev1.Node{Name: "n2"},
+		&corev1.ConfigMap{Name: discover.MapName("n1"), Namespace: ns, Labels: labels},
+		&corev1.ConfigMap{Name: discover.MapName("gone"), Namespace: ns, Labels: labels},
+		&corev1.ConfigMap{Name: "users-own", Namespace: ns},
+		&appsv1.Deployment{Name: operatorDeployment, Namespace: ns},
 	} {
 		if err := c.Create(t.Context(), o); err != nil {
 			t.Fatal(err)
@@ -46,12 +45,11 @@ func world(t testing.TB, data map[string]string) *kittest.World {
 	return &kittest.World{
 		Env: kit.Env{Client: c},
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*corev1.ConfigMap, Observed] {
-			return &Controller{Reader: access.Reader{
+			return &Controller{
 				Cache:    env.Client,
 				Live:     env.Client,
 				Operator: pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"},
-				Settings: func(context.Context) (settings.Settings, error) { s, _ := settings.Parse(data); return s, nil },
-			}}
+				Settings: func(context.Context) (settings.Settings, error) { s, _ := settings.Parse(data); return s, nil }}
 		}, Options(ns), func(context.Context, client.Reader) ([]kit.Key, error) { return []kit.Key{Key(ns)}, nil })},
 		Digest: func(ctx context.Context) (string, error) {
 			return kittest.Digest(ctx, c, ns, &appsv1.DaemonSetList{}, &corev1.ConfigMapList{})
@@ -88,9 +86,7 @@ func TestLifecycle(t *testing.T) {
 	set := func(to map[string]string) func(context.Context, *kittest.World) error {
 		return func(context.Context, *kittest.World) error {
 			clear(data)
-			for k, v := range to {
-				data[k] = v
-			}
+			maps.Copy(data, to)
 			return nil
 		}
 	}

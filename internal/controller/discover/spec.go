@@ -70,7 +70,7 @@ func DaemonSet(operator Operator, config settings.Settings) (*appsv1.DaemonSet, 
 	cluster := podspec.Cluster{Privileged: config.HostPathRequiresPrivileged}
 	pod := corev1.PodSpec{
 		ServiceAccountName:           ServiceAccount,
-		AutomountServiceAccountToken: ptr.To(true),
+		AutomountServiceAccountToken: new(true),
 		Containers: []corev1.Container{{
 			Name:            App,
 			Image:           operator.Image,
@@ -85,8 +85,8 @@ func DaemonSet(operator Operator, config settings.Settings) (*appsv1.DaemonSet, 
 		}},
 		Volumes: []corev1.Volume{
 			{
-				Name:         "run-udev",
-				VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/run/udev", Type: ptr.To(corev1.HostPathDirectoryOrCreate)}},
+				Name:     "run-udev",
+				HostPath: &corev1.HostPathVolumeSource{Path: "/run/udev", Type: ptr.To(corev1.HostPathDirectoryOrCreate)},
 			},
 		},
 	}
@@ -101,19 +101,17 @@ func DaemonSet(operator Operator, config settings.Settings) (*appsv1.DaemonSet, 
 	}
 
 	daemonSet := &appsv1.DaemonSet{
-		TypeMeta: metav1.TypeMeta{APIVersion: "apps/v1", Kind: "DaemonSet"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name:      App,
-			Namespace: operator.Namespace,
-			Labels:    map[string]string{"app": App},
-		},
+		APIVersion: "apps/v1", Kind: "DaemonSet",
+		Name:      App,
+		Namespace: operator.Namespace,
+		Labels:    map[string]string{"app": App},
 		Spec: appsv1.DaemonSetSpec{
 			Selector:             &metav1.LabelSelector{MatchLabels: map[string]string{"app": App}},
 			RevisionHistoryLimit: config.RevisionHistoryLimit,
 			// The daemons are independent of each other.
 			UpdateStrategy: appsv1.DaemonSetUpdateStrategy{
 				Type:          appsv1.RollingUpdateDaemonSetStrategyType,
-				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: ptr.To(intstr.FromString("100%"))},
+				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromString("100%"))},
 			},
 			Template: podspec.Template(labels, pod, podspec.User{PriorityClass: config.Discover.PriorityClass}),
 		},
@@ -184,7 +182,7 @@ func parseAffinity(text string) (*corev1.NodeAffinity, error) {
 	}
 
 	var term corev1.NodeSelectorTerm
-	for _, part := range strings.Split(text, ";") {
+	for part := range strings.SplitSeq(text, ";") {
 		key, values, hasValues := strings.Cut(strings.TrimSpace(part), "=")
 		key = strings.TrimSpace(key)
 		if key == "" {
@@ -197,7 +195,7 @@ func parseAffinity(text string) (*corev1.NodeAffinity, error) {
 		requirement := corev1.NodeSelectorRequirement{Key: key, Operator: corev1.NodeSelectorOpExists}
 		if hasValues {
 			requirement.Operator = corev1.NodeSelectorOpIn
-			for _, value := range strings.Split(values, ",") {
+			for value := range strings.SplitSeq(values, ",") {
 				requirement.Values = append(requirement.Values, strings.TrimSpace(value))
 			}
 		}
@@ -213,7 +211,7 @@ func parseAffinity(text string) (*corev1.NodeAffinity, error) {
 // parsePodLabels reads "key=value,key=value".
 func parsePodLabels(text string) (map[string]string, error) {
 	labels := map[string]string{}
-	for _, part := range strings.Split(text, ",") {
+	for part := range strings.SplitSeq(text, ",") {
 		part = strings.TrimSpace(part)
 		if part == "" {
 			continue

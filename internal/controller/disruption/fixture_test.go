@@ -59,12 +59,12 @@ func newWorld(t testing.TB) *world {
 	}
 
 	// A user's PDB that is unrelated to OSDs, although its name begins like theirs.
-	objs := append(childtest.Bootstrapped(t, ns), &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-users-own", Namespace: ns}})
+	objs := append(childtest.Bootstrapped(t, ns), &policyv1.PodDisruptionBudget{Name: "rook-ceph-osd-users-own", Namespace: ns})
 	for osd := range 6 {
 		if osd%2 == 0 {
-			objs = append(objs, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-" + w.host(osd), Labels: map[string]string{corev1.LabelHostname: w.host(osd)}}})
+			objs = append(objs, &corev1.Node{Name: "node-" + w.host(osd), Labels: map[string]string{corev1.LabelHostname: w.host(osd)}})
 		}
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-" + strconv.Itoa(osd), Namespace: ns, Labels: map[string]string{"app": App, "ceph-osd-id": strconv.Itoa(osd)}}}
+		d := &appsv1.Deployment{Name: "rook-ceph-osd-" + strconv.Itoa(osd), Namespace: ns, Labels: map[string]string{"app": App, "ceph-osd-id": strconv.Itoa(osd)}}
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: w.host(osd)}
 		d.Spec.Template.Labels = map[string]string{"app": App, "rook_cluster": ns, "ceph-osd-id": strconv.Itoa(osd)}
 		d.Status = appsv1.DeploymentStatus{ReadyReplicas: 1, ObservedGeneration: 1}
@@ -151,7 +151,7 @@ func (l labelSet) Lookup(k string) (string, bool) { v, ok := l[k]; return v, ok 
 // create creates the CephCluster. managed is its spec.disruptionManagement.managePodBudgets.
 func create(managed bool) kittest.Act {
 	return kittest.Act{Name: "create", Do: func(ctx context.Context, w *kittest.World) error {
-		cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "my", Namespace: ns}, Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: managed}}}
+		cl := &cephv1.CephCluster{Name: "my", Namespace: ns, Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: managed}}}
 		if err := w.Env.Client.Create(ctx, cl); err != nil {
 			return err
 		}
@@ -227,21 +227,21 @@ func script(worlds map[*kittest.World]*world) (func(t testing.TB) *kittest.World
 		return kittest.Act{Name: name, Do: func(ctx context.Context, k *kittest.World) error { return f(ctx, worlds[k]) }}
 	}
 	return func(t testing.TB) *kittest.World {
-			w := newWorld(t)
-			worlds[w.World] = w
-			return w.World
-		}, []kittest.Act{
-			create(true),
-			act("cordon", func(ctx context.Context, w *world) error { return w.cordon(ctx, w.host(0), true) }),
-			act("evict", func(ctx context.Context, w *world) error { return w.run(ctx, 0, false) }),
-			act("evict the other", func(ctx context.Context, w *world) error { return w.run(ctx, 1, false) }),
-			act("uncordon", func(ctx context.Context, w *world) error { return w.cordon(ctx, w.host(0), false) }),
-			act("up again", func(ctx context.Context, w *world) error {
-				if err := w.run(ctx, 0, true); err != nil {
-					return err
-				}
-				return w.run(ctx, 1, true)
-			}),
-			act("recovered", func(_ context.Context, w *world) error { w.ceph.Settle(); return nil }),
-		}
+		w := newWorld(t)
+		worlds[w.World] = w
+		return w.World
+	}, []kittest.Act{
+		create(true),
+		act("cordon", func(ctx context.Context, w *world) error { return w.cordon(ctx, w.host(0), true) }),
+		act("evict", func(ctx context.Context, w *world) error { return w.run(ctx, 0, false) }),
+		act("evict the other", func(ctx context.Context, w *world) error { return w.run(ctx, 1, false) }),
+		act("uncordon", func(ctx context.Context, w *world) error { return w.cordon(ctx, w.host(0), false) }),
+		act("up again", func(ctx context.Context, w *world) error {
+			if err := w.run(ctx, 0, true); err != nil {
+				return err
+			}
+			return w.run(ctx, 1, true)
+		}),
+		act("recovered", func(_ context.Context, w *world) error { w.ceph.Settle(); return nil }),
+	}
 }

@@ -135,7 +135,7 @@ func TestOtherPDBsGoWithoutAGap(t *testing.T) {
 				var cl cephv1.CephCluster
 				err := errors.Join(create(true).Do(ctx, k), w.c.Get(ctx, client.ObjectKey{Namespace: ns, Name: "my"}, &cl))
 				for _, s := range c.before {
-					pdb := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: s.name, OwnerReferences: []metav1.OwnerReference{pods.Owner(&cl)}}}
+					pdb := &policyv1.PodDisruptionBudget{Namespace: ns, Name: s.name, OwnerReferences: []metav1.OwnerReference{pods.Owner(&cl)}}
 					if s.name == App {
 						pdb.Labels = c.labels
 					}

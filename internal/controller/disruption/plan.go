@@ -169,8 +169,8 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, evictions budget.Evict
 // if the PDBs are not managed.
 func saveDrain(cl *cephv1.CephCluster, state drain, hasStateMap bool) (toApply, toDelete []kit.Object) {
 	stateMap := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: StateMap, Namespace: cl.Namespace, OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)}},
-		Data:       map[string]string{keyDomain: "", keySince: "", keyNoOut: ""},
+		Name: StateMap, Namespace: cl.Namespace, OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)},
+		Data: map[string]string{keyDomain: "", keySince: "", keyNoOut: ""},
 	}
 
 	switch {

@@ -26,7 +26,7 @@ import (
 func readyNodes() snapshot {
 	s := snapshot{Now: decisiontest.Now, Nodes: map[string]*corev1.Node{}, Fences: map[string]stored[fence]{}}
 	for i, name := range []string{"a", "b", "c", "d"} {
-		s.Nodes[name] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{
+		s.Nodes[name] = &corev1.Node{Name: name, Status: corev1.NodeStatus{
 			NodeInfo:   corev1.NodeSystemInfo{BootID: "1", SystemUUID: name},
 			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: fmt.Sprintf("10.1.0.%d", i+1)}},
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(decisiontest.Now)}},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -14,8 +15,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -86,11 +85,11 @@ func create(objects ...kit.Object) kittest.Act {
 func attachOther(driver, clusterID string, mode corev1.PersistentVolumeAccessMode) kittest.Act {
 	source := &corev1.CSIPersistentVolumeSource{Driver: driver, VolumeHandle: "disk", VolumeAttributes: map[string]string{"clusterID": clusterID}}
 	return create(
-		&corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "disk"}, Spec: corev1.PersistentVolumeSpec{
+		&corev1.PersistentVolume{Name: "disk", Spec: corev1.PersistentVolumeSpec{
 			AccessModes: []corev1.PersistentVolumeAccessMode{mode}, PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: source},
 		}},
-		&storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "disk"}, Spec: storagev1.VolumeAttachmentSpec{
-			Attacher: driver, NodeName: "a", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: ptr.To("disk")},
+		&storagev1.VolumeAttachment{Name: "disk", Spec: storagev1.VolumeAttachmentSpec{
+			Attacher: driver, NodeName: "a", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: new("disk")},
 		}},
 	)
 }
@@ -99,12 +98,10 @@ func attachOther(driver, clusterID string, mode corev1.PersistentVolumeAccessMod
 func runPod(node, podIP string, labels map[string]string) kittest.Act {
 	return step("run a pod", func(ctx context.Context, w *world) error {
 		pod := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: "daemon", Namespace: childtest.Namespace, Labels: map[string]string{names.ClusterLabel: childtest.Namespace}},
-			Spec:       corev1.PodSpec{NodeName: node},
+			Name: "daemon", Namespace: childtest.Namespace, Labels: map[string]string{names.ClusterLabel: childtest.Namespace},
+			Spec: corev1.PodSpec{NodeName: node},
 		}
-		for key, value := range labels {
-			pod.Labels[key] = value
-		}
+		maps.Copy(pod.Labels, labels)
 		if err := w.Client.Create(ctx, pod); err != nil {
 			return err
 		}
@@ -189,7 +186,7 @@ func TestRefusals(t *testing.T) {
 	lost := func(reason string, words ...string) kittest.Act { return expect("a Lost "+reason, "", "a", words...) }
 	moves := expectMoved()
 	failRBD := change("fail rbd", func(w *world) { w.Ceph.Inject(cephtest.Fault{Prefix: "rbd status", Errno: syscall.EIO}) })
-	unattached := &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: "x.cephfs.csi.ceph.com"}, Spec: storagev1.CSIDriverSpec{AttachRequired: ptr.To(false)}}
+	unattached := &storagev1.CSIDriver{Name: "x.cephfs.csi.ceph.com", Spec: storagev1.CSIDriverSpec{AttachRequired: new(false)}}
 	for name, c := range map[string]struct {
 		prepare func(*world)
 		acts    []kittest.Act

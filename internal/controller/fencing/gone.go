@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -160,7 +159,7 @@ func (s Observed) releasePods(cl *cephv1.CephCluster, suspect *suspect) []kit.Ac
 		pinned := pod.Spec.NodeName == suspect.Name && pod.Spec.NodeSelector[corev1.LabelHostname] == s.hostnameOf(suspect.Name)
 		forcedAlready := pod.DeletionGracePeriodSeconds != nil && *pod.DeletionGracePeriodSeconds == 0
 		if pinned && pod.DeletionTimestamp != nil && !forcedAlready {
-			stuck := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}}
+			stuck := &corev1.Pod{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}
 			steps = append(steps, kit.Delete{Object: stuck, GraceSeconds: new(int64(0)), IgnoreSkipLabel: true})
 		}
 	}

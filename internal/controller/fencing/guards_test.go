@@ -116,9 +116,9 @@ func TestGuardsOfABegunFence(t *testing.T) {
 // A client at 10.9.0.1 has no known node. Each case gives node a one volume for each lookup.
 func TestFindings(t *testing.T) {
 	stranger := []netip.Addr{netip.MustParseAddr("10.9.0.1")}
-	mounted := lookup{mount: mount{answered: true, done: true}, unassigned: stranger}
-	readOnly := lookup{mount: mount{answered: true, done: true, readOnlyImage: true}, unassigned: stranger}
-	unmounted := lookup{mount: mount{answered: true}, unassigned: stranger, delay: 2 * absenceDelay}
+	mounted := lookup{answered: true, done: true, unassigned: stranger}
+	readOnly := lookup{answered: true, done: true, readOnlyImage: true, unassigned: stranger}
+	unmounted := lookup{answered: true, unassigned: stranger, delay: 2 * absenceDelay}
 	for name, c := range map[string]struct {
 		lookups []lookup
 		want    findings

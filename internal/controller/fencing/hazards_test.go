@@ -12,7 +12,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -221,7 +220,7 @@ func TestFenceWithoutItsEntriesIsNotReportedAsFenced(t *testing.T) {
 func TestVolumeThatWasDetachedByForceStillCounts(t *testing.T) {
 	detach := step("detach by force", func(ctx context.Context, w *world) error {
 		w.apps.Scrap("a")
-		return w.Client.Delete(ctx, &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "db-a"}})
+		return w.Client.Delete(ctx, &storagev1.VolumeAttachment{Name: "db-a"})
 	})
 	play(t, onlyDB, cutOff("a"), detach, expect("a Lost ReleasedWithoutFence", "", "b", "volume db"), enableTimeout(), expect(fenced, addressesOfDB, "b"))
 }

@@ -12,7 +12,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -32,8 +31,8 @@ func TestNodeReportIsNoFence(t *testing.T) {
 			w.apps.SetFault("a", apptest.KubeletDead) // only so that the model plays on after the first entry
 			w.apps.SetFault("a", apptest.None)
 			forged := fence{Node: "a", Boot: boot{BootID: "boot-0", SystemUUID: "a"}, Cause: causeRequest, Complete: complete, Addresses: []netip.Addr{netip.MustParseAddr("10.1.0.1")}}
-			cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: "local-device-e"}}
-			for _, ip := range strings.Fields(addressesOfA) {
+			cm := &corev1.ConfigMap{Namespace: childtest.Namespace, Name: "local-device-e"}
+			for ip := range strings.FieldsSeq(addressesOfA) {
 				forged.Addresses = union(forged.Addresses, []netip.Addr{netip.MustParseAddr(ip)})
 			}
 			cm.Labels = map[string]string{names.OwnedLabel: "true", label: labelFence}

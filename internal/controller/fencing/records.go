@@ -135,12 +135,10 @@ func recordName(node string) string { return names.Fit("%s", node, 200) }
 
 func configMap[T any](cl *cephv1.CephCluster, at record.InConfigMap[T], label string, value T) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: at.Name(), Namespace: cl.Namespace,
-			Labels:          map[string]string{names.NodeRecordLabel: label},
-			OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)},
-		},
-		Data: at.Data(value),
+		Name: at.Name(), Namespace: cl.Namespace,
+		Labels:          map[string]string{names.NodeRecordLabel: label},
+		OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)},
+		Data:            at.Data(value),
 	}
 }
 

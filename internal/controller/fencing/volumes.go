@@ -54,7 +54,7 @@ type volume struct {
 }
 
 func (v volume) image() images.Image {
-	return images.Image{Location: images.Location{Pool: v.Pool, Namespace: v.RadosNamespace}, Name: v.Image}
+	return images.Image{Pool: v.Pool, Namespace: v.RadosNamespace, Name: v.Image}
 }
 
 // isInvisible reports whether Ceph never shows the volume's clients. The kernel neither watches nor locks a read-only image.

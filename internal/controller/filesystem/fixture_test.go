@@ -14,7 +14,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
@@ -57,12 +56,12 @@ var (
 
 // replicated returns a replicated pool. A data pool without a name is named after its position.
 func replicated(name string, size uint) cephv1.NamedPoolSpec {
-	return cephv1.NamedPoolSpec{Name: name, PoolSpec: cephv1.PoolSpec{Replicated: cephv1.ReplicatedSpec{Size: size}}}
+	return cephv1.NamedPoolSpec{Name: name, Replicated: cephv1.ReplicatedSpec{Size: size}}
 }
 
 // myfs returns a CephFilesystem with one data pool, one rank and a standby-replay daemon, changed by edits.
 func myfs(edits ...func(*filesystem)) *filesystem {
-	f := &filesystem{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "myfs"}, Spec: cephv1.FilesystemSpec{
+	f := &filesystem{Namespace: ns, Name: "myfs", Spec: cephv1.FilesystemSpec{
 		MetadataPool: replicated("", 3), DataPools: []cephv1.NamedPoolSpec{replicated("", 3)},
 		MetadataServer: cephv1.MetadataServerSpec{ActiveCount: 1, ActiveStandby: true},
 	}}
@@ -104,7 +103,7 @@ func preserve(f *filesystem) { f.Spec.PreserveFilesystemOnDelete = true }
 
 // pv returns the PersistentVolume "pv-CLUSTERID" of a CSI volume in myfs.
 func pv(clusterID string) *corev1.PersistentVolume {
-	v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv-" + clusterID}}
+	v := &corev1.PersistentVolume{Name: "pv-" + clusterID}
 	v.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "rook-ceph.cephfs.csi.ceph.com", VolumeAttributes: map[string]string{"clusterID": clusterID, "fsName": "myfs"}}
 	return v
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -27,7 +26,7 @@ func tenant(edits ...func(*group)) *group {
 }
 
 func withQuota(q string) func(*group) {
-	return func(g *group) { g.Spec.Quota = ptr.To(resource.MustParse(q)) }
+	return func(g *group) { g.Spec.Quota = new(resource.MustParse(q)) }
 }
 
 // statusInfoHas expects all words in the group's status.info.
@@ -84,7 +83,7 @@ func TestGroupLifecycle(t *testing.T) {
 		groupHas("Quota:5000000 "),
 
 		// Settings that leave the spec are reset, and so is the previous pin.
-		childtest.Edit(tenantGroup, func(g *group) { g.Spec.Quota, g.Spec.Pinning.Export, g.Spec.DataPoolName = nil, ptr.To(0), "myfs-fast" }),
+		childtest.Edit(tenantGroup, func(g *group) { g.Spec.Quota, g.Spec.Pinning.Export, g.Spec.DataPoolName = nil, new(0), "myfs-fast" }),
 		groupHas("Quota:0 ", "myfs-fast", "distributed:0 export:0"),
 
 		childtest.Edit(tenantGroup, func(g *group) { g.Spec.DataPoolName = "" }),
@@ -134,7 +133,7 @@ func TestGroupBadInput(t *testing.T) {
 	// Each edit is refused with the name of its field, and creates no group.
 	for field, edit := range map[string]func(*group){
 		"spec.quota":     withQuota("-1G"),
-		"spec.pinning":   func(g *group) { g.Spec.Pinning.Export, g.Spec.Pinning.Distributed = ptr.To(0), ptr.To(1) },
+		"spec.pinning":   func(g *group) { g.Spec.Pinning.Export, g.Spec.Pinning.Distributed = new(0), new(1) },
 		"spec.clusterID": func(g *group) { g.Spec.ClusterID = ns },
 		"spec.name":      func(g *group) { g.Spec.Name = "_deleting" },
 	} {

@@ -99,7 +99,7 @@ func TestApplicationIsIgnored(t *testing.T) {
 
 // Each edit is refused with the name of its field, before anything is created in Ceph.
 func TestBadInput(t *testing.T) {
-	erasureCoded := cephv1.NamedPoolSpec{PoolSpec: cephv1.PoolSpec{ErasureCoded: cephv1.ErasureCodedSpec{DataChunks: 2, CodingChunks: 1}}}
+	erasureCoded := cephv1.NamedPoolSpec{ErasureCoded: cephv1.ErasureCodedSpec{DataChunks: 2, CodingChunks: 1}}
 	for field, edit := range map[string]func(*filesystem){
 		"spec.metadataPool.erasureCoded":   func(f *filesystem) { f.Spec.MetadataPool = erasureCoded },
 		"spec.dataPools[0].erasureCoded":   dataPools(erasureCoded),

@@ -18,7 +18,7 @@ func TestDirectoriesAreJudgedByAge(t *testing.T) {
 
 	// hourly returns an hourly schedule that took its last snapshot lastAgo.
 	hourly := func(lastAgo time.Duration) []fs.ScheduleStatus {
-		return []fs.ScheduleStatus{{Schedule: fs.Schedule{Interval: "1h"}, Last: now.Add(-lastAgo).Format(fs.ScheduleTime)}}
+		return []fs.ScheduleStatus{{Interval: "1h", Last: now.Add(-lastAgo).Format(fs.ScheduleTime)}}
 	}
 
 	// scheduled and manual return the progress after the copy of a snapshot. Only a scheduled snapshot has its time in its
@@ -42,7 +42,7 @@ func TestDirectoriesAreJudgedByAge(t *testing.T) {
 		"a recent manual snapshot": {progress: manual(time.Hour), schedules: hourly(0)},
 		"an old manual snapshot":   {progress: manual(day), schedules: hourly(0), reason: copies.ReasonBehind},
 		"the shortest schedule counts": {
-			progress: scheduled(day), schedules: append(hourly(0), fs.ScheduleStatus{Schedule: fs.Schedule{Interval: "1w"}}), reason: copies.ReasonBehind,
+			progress: scheduled(day), schedules: append(hourly(0), fs.ScheduleStatus{Interval: "1w"}), reason: copies.ReasonBehind,
 		},
 		"idle while nothing is copied": {progress: scheduled(day), schedules: hourly(0), reason: copies.ReasonBehind, hint: "overwrites the peer's"},
 		"no snapshots are taken":       {progress: scheduled(day), schedules: hourly(day), reason: copies.ReasonBehind, hint: "ceph mgr fail"},
@@ -50,7 +50,7 @@ func TestDirectoriesAreJudgedByAge(t *testing.T) {
 		"a first copy":                 {progress: fs.DirectoryProgress{State: "syncing"}, schedules: hourly(0), reason: copies.ReasonInitialSync},
 		"never copied":                 {progress: fs.DirectoryProgress{State: "idle"}, schedules: hourly(0), reason: copies.ReasonNeverCopied, hint: "log"},
 		"no snapshot yet": {
-			schedules: []fs.ScheduleStatus{{Schedule: fs.Schedule{Interval: "1d"}}}, reason: copies.ReasonNeverCopied, hint: "take a snapshot now",
+			schedules: []fs.ScheduleStatus{{Interval: "1d"}}, reason: copies.ReasonNeverCopied, hint: "take a snapshot now",
 		},
 	} {
 		var got copies.Problem

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -38,7 +37,7 @@ const secondSourceHint = "the attribute ceph.mirror.info on the peer's root dire
 
 // tokenSecret returns an empty Secret with the name of the one that publishes the filesystem's own token.
 func tokenSecret(f *cephv1.CephFilesystem) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: tokenApp + "-" + f.Name}}
+	return &corev1.Secret{Namespace: f.Namespace, Name: tokenApp + "-" + f.Name}
 }
 
 // tokenUser is the user with which a peer writes to the filesystem. The mgr allows no dot in its name.

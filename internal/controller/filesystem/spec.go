@@ -127,15 +127,13 @@ func mdsContainer(cluster podspec.Cluster, daemon podspec.Daemon, filesystem *ce
 // mdsBudget builds the PodDisruptionBudget that lets a drain evict one daemon at a time.
 func mdsBudget(c podspec.Cluster, filesystem *cephv1.CephFilesystem) *policyv1.PodDisruptionBudget {
 	return &policyv1.PodDisruptionBudget{
-		TypeMeta: metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name:            mdsName(filesystem.Name),
-			Namespace:       filesystem.Namespace,
-			Labels:          mdsLabels(filesystem),
-			OwnerReferences: podspec.ChildOwners("CephFilesystem", filesystem),
-		},
+		APIVersion: "policy/v1", Kind: "PodDisruptionBudget",
+		Name:            mdsName(filesystem.Name),
+		Namespace:       filesystem.Namespace,
+		Labels:          mdsLabels(filesystem),
+		OwnerReferences: podspec.ChildOwners("CephFilesystem", filesystem),
 		Spec: policyv1.PodDisruptionBudgetSpec{
-			MinAvailable:               ptr.To(intstr.FromInt32(int32(filesystem.Spec.MetadataServer.DaemonCount() - 1))),
+			MinAvailable:               new(intstr.FromInt32(int32(filesystem.Spec.MetadataServer.DaemonCount() - 1))),
 			Selector:                   &metav1.LabelSelector{MatchLabels: map[string]string{names.FilesystemLabel: filesystem.Name}},
 			UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow),
 		},

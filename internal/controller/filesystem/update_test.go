@@ -145,8 +145,8 @@ func TestStandbyStaysDuringRecovery(t *testing.T) {
 	for _, holder := range []fs.MDS{{State: "up:replay"}, {State: "up:reconnect"}, {State: fs.Active, LaggySince: "noon"}} {
 		s := state{fs: &fs.Filesystem{MDSMap: fs.MDSMap{
 			MaxMDS: 1, In: []int{0}, Up: map[string]ceph.GID{"mds_0": 1}, Info: map[string]fs.MDS{"gid_1": holder}, FlagsState: map[string]bool{"joinable": true},
-		}}}
-		s.mds = map[string]fs.MDS{"myfs-b": {State: fs.Standby}}
+		}},
+			mds: map[string]fs.MDS{"myfs-b": {State: fs.Standby}}}
 		if s.mayStop("myfs-b") == nil || s.notReady(myfs(), 1) == nil {
 			t.Errorf("rank 0 is %+v, but the standby may stop or the filesystem is ready", holder)
 		}

@@ -14,7 +14,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
@@ -160,10 +159,10 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		plan.Apply = append(plan.Apply, service)
 	}
 	if metricsPort == 0 {
-		plan.Delete = append(plan.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.App, Namespace: cl.Namespace}})
+		plan.Delete = append(plan.Delete, &corev1.Service{Name: spec.App, Namespace: cl.Namespace})
 	}
 	if dash == nil {
-		plan.Delete = append(plan.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-dashboard", Namespace: cl.Namespace}})
+		plan.Delete = append(plan.Delete, &corev1.Service{Name: spec.App + "-dashboard", Namespace: cl.Namespace})
 	}
 
 	planBudget(cl, observed.Cluster, &plan)
@@ -189,7 +188,7 @@ func planBudget(cl *cephv1.CephCluster, cluster podspec.Cluster, plan *kit.Plan)
 		plan.Apply = append(plan.Apply, pdb)
 		return
 	}
-	plan.Delete = append(plan.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-pdb", Namespace: cl.Namespace}})
+	plan.Delete = append(plan.Delete, &policyv1.PodDisruptionBudget{Name: spec.App + "-pdb", Namespace: cl.Namespace})
 }
 
 // planRoleLabels labels each mgr pod as active or standby. The Services select the active one by that label.

@@ -24,7 +24,7 @@ import (
 
 // podOf returns the pod of a mgr. With the node "", the pod is unschedulable.
 func podOf(id, node string) corev1.Pod {
-	p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "mgr-" + id, UID: "u", Labels: map[string]string{"mgr": id}}, Spec: corev1.PodSpec{NodeName: node}}
+	p := corev1.Pod{Namespace: "ns", Name: "mgr-" + id, UID: "u", Labels: map[string]string{"mgr": id}, Spec: corev1.PodSpec{NodeName: node}}
 	if node == "" {
 		p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "0/1 nodes are available"}}
 	}

@@ -10,7 +10,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -103,8 +102,8 @@ func withDashboard(d cephv1.DashboardSpec) func(context.Context, *kittest.World)
 func change(edit func(*cephv1.CephCluster)) func(context.Context, *kittest.World) error {
 	return func(ctx context.Context, w *kittest.World) error {
 		cl := &cephv1.CephCluster{
-			ObjectMeta: metav1.ObjectMeta{Name: "my", Namespace: ns},
-			Spec:       cephv1.ClusterSpec{DataDirHostPath: "/var/lib/rook", Mgr: cephv1.MgrSpec{Count: 1}},
+			Name: "my", Namespace: ns,
+			Spec: cephv1.ClusterSpec{DataDirHostPath: "/var/lib/rook", Mgr: cephv1.MgrSpec{Count: 1}},
 		}
 		err := w.Env.Client.Get(ctx, client.ObjectKeyFromObject(cl), cl)
 		if client.IgnoreNotFound(err) != nil {

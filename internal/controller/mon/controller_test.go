@@ -13,7 +13,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
@@ -50,7 +49,7 @@ func newStores(t *testing.T, live ...client.Object) stores {
 
 // bootstrappedCluster returns a CephCluster with its identity and keyring Secrets, but without mons.
 func bootstrappedCluster() (*cephv1.CephCluster, []client.Object) {
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph", UID: "u"}}
+	cl := &cephv1.CephCluster{Namespace: "rook-ceph", Name: "rook-ceph", UID: "u"}
 	cl.Spec.DataDirHostPath = "/var/lib/rook"
 	cl.Spec.Mon.Count = 3
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "quay.io/ceph/ceph:v20.2.4", Version: "20.2.4-0"}
@@ -72,7 +71,7 @@ func bootstrappedCluster() (*cephv1.CephCluster, []client.Object) {
 func monDeployment(id string, spec corev1.PodSpec) *appsv1.Deployment {
 	labels := map[string]string{"app": "rook-ceph-mon", "mon": id}
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-" + id, Labels: labels},
+		Namespace: "rook-ceph", Name: "rook-ceph-mon-" + id, Labels: labels,
 		Spec: appsv1.DeploymentSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: spec},
@@ -101,7 +100,7 @@ func runningCluster(t *testing.T, port string, ids ...string) (*cephv1.CephClust
 	}
 
 	objs = append(objs, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"},
+		Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints",
 		Data: map[string]string{
 			"data": strings.Join(pairs, ","), "maxMonId": "4", "mapping": "{}", "joinedMons": strings.Join(ids, ","),
 		},
@@ -118,12 +117,11 @@ func observe(t *testing.T, s stores, cl *cephv1.CephCluster) (Observed, kit.Plan
 // observeWith runs Observe and Plan against the given Ceph.
 func observeWith(t *testing.T, s stores, cl *cephv1.CephCluster, commander ceph.Commander) (Observed, kit.Plan) {
 	t.Helper()
-	ctl := &Controller{Reader: access.Reader{
+	ctl := &Controller{
 		Cache:    s.cache,
 		Live:     s.live,
 		Dial:     func(string, conn.Config) ceph.Commander { return commander },
-		Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
-	}}
+		Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil }}
 
 	observed, err := ctl.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch(), DryRunClient: s.live}), cl)
 	if err != nil {
@@ -161,7 +159,7 @@ func TestLiveReadBeforeBootstrap(t *testing.T) {
 	}
 
 	// Listed mons missing from the cache are also read live.
-	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
+	list := &corev1.ConfigMap{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints", Data: map[string]string{
 		"data": "a=10.0.0.1:3300,b=10.0.0.2:3300,c=10.0.0.3:3300", "maxMonId": "2", "mapping": "{}",
 	}}
 	all := append(objs, list)
@@ -186,16 +184,16 @@ func TestANodeThatIsGoneCountsForPinnedMonsOnly(t *testing.T) {
 		{
 			name: "on a volume",
 			spec: corev1.PodSpec{Volumes: []corev1.Volume{{
-				Name:         "ceph-daemon-data",
-				VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-a"}},
+				Name:                  "ceph-daemon-data",
+				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-a"},
 			}}},
 		},
 	} {
 		cl, objs := bootstrappedCluster()
-		list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
+		list := &corev1.ConfigMap{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints", Data: map[string]string{
 			"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": `{"node":{"a":{"Name":"n9","Hostname":"n9","Address":"192.0.2.9"}}}`,
 		}}
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}}
+		node := &corev1.Node{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}
 		s := newStores(t, append(objs, list, monDeployment("a", c.spec))...)
 		if err := s.cache.Create(t.Context(), node); err != nil {
 			t.Fatal(err)
@@ -211,7 +209,7 @@ func TestANodeThatIsGoneCountsForPinnedMonsOnly(t *testing.T) {
 // The endpoints are updated with optimistic locking, and created only if absent.
 func TestEndpointsUseOptimisticLock(t *testing.T) {
 	cl, objs := bootstrappedCluster()
-	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
+	list := &corev1.ConfigMap{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints", Data: map[string]string{
 		"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}",
 	}}
 	s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...)
@@ -235,7 +233,7 @@ func TestEndpointsUseOptimisticLock(t *testing.T) {
 // annotation.
 func TestAnnotationsUseOptimisticLock(t *testing.T) {
 	cl, objs := bootstrappedCluster()
-	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
+	list := &corev1.ConfigMap{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints", Data: map[string]string{
 		"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}",
 	}}
 	s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...)

@@ -55,7 +55,7 @@ func placeMons(t *testing.T, fields, on string) *placedMons {
 
 	for i, zone := range []string{"z1", "z1", "z2", "z2"} {
 		name := fmt.Sprint("n", i+1)
-		n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name, corev1.LabelTopologyZone: zone}}}
+		n := &corev1.Node{Name: name, Labels: map[string]string{corev1.LabelHostname: name, corev1.LabelTopologyZone: zone}}
 		n.Status.Allocatable = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("4")}
 		fixture.nodes = append(fixture.nodes, n)
 		fixture.objs = append(fixture.objs, n)
@@ -163,7 +163,7 @@ func TestMonThatOutlivesItsNodeMoves(t *testing.T) {
 		if c.deleted {
 			fixture.objs = slices.DeleteFunc(fixture.objs, func(o client.Object) bool { return o == fixture.nodes[0] })
 		}
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: fixture.cl.Namespace, Name: "pending", Labels: fixture.deployments["a"].Spec.Template.Labels}}
+		pod := &corev1.Pod{Namespace: fixture.cl.Namespace, Name: "pending", Labels: fixture.deployments["a"].Spec.Template.Labels}
 		pod.Status.Phase = corev1.PodPending
 		pod.Status.Conditions = []corev1.PodCondition{
 			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "no node matches"},
@@ -205,7 +205,7 @@ func TestAdoptionMovesNoMon(t *testing.T) {
 func TestOwnClassIsRefusedOnlyInItsZone(t *testing.T) {
 	fixture := placeMons(t, "mon: {zones: [{name: z1}, {name: z2}]}", "n1 n2 n3")
 	fixture.objs = append(fixture.objs, &storagev1.StorageClass{
-		ObjectMeta:  metav1.ObjectMeta{Name: "own"},
+		Name:        "own",
 		Provisioner: "rook-ceph.rbd.csi.ceph.com",
 		Parameters:  map[string]string{"clusterID": fixture.cl.Namespace},
 	})

@@ -38,7 +38,7 @@ func TestAMonIsNotPinnedByALabelThatTwoNodesHave(t *testing.T) {
 			s := newStores(t, objs...)
 
 			for i, n := range []string{"n1", "n2"} {
-				node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: n, Labels: map[string]string{}}}
+				node := &corev1.Node{Name: n, Labels: map[string]string{}}
 				if c.labels[i] != "" {
 					node.Labels[corev1.LabelHostname] = c.labels[i]
 				}
@@ -48,12 +48,10 @@ func TestAMonIsNotPinnedByALabelThatTwoNodesHave(t *testing.T) {
 			}
 
 			pod := &corev1.Pod{
-				ObjectMeta: metav1.ObjectMeta{
-					Namespace: "rook-ceph",
-					Name:      spec.CanaryName("a"),
-					Labels:    map[string]string{"app": spec.App, "mon": "a", names.MonCanaryLabel: "true"},
-				},
-				Spec: corev1.PodSpec{NodeName: "n1"},
+				Namespace: "rook-ceph",
+				Name:      spec.CanaryName("a"),
+				Labels:    map[string]string{"app": spec.App, "mon": "a", names.MonCanaryLabel: "true"},
+				Spec:      corev1.PodSpec{NodeName: "n1"},
 			}
 			if err := s.cache.Create(t.Context(), pod); err != nil {
 				t.Fatal(err)
@@ -321,7 +319,7 @@ func TestOneEmptyPVCDoesNotJustifyDeletingAnother(t *testing.T) {
 		observed.updateMon(id, func(m *plan.Mon) { m.Canary.Exists = true })
 	}
 	observed.State.Quorum = true
-	observed.EmptyPVCs["b"] = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: spec.Name("b")}}
+	observed.EmptyPVCs["b"] = &corev1.PersistentVolumeClaim{Name: spec.Name("b")}
 
 	var result kit.Plan
 	if err := planStep(cl, observed, abandon, &result); err != nil {
@@ -352,7 +350,7 @@ func TestAMonGetsTimeToStartAfterAReboot(t *testing.T) {
 		"the node has just died":     {ready: corev1.ConditionUnknown, since: now, want: scheduled},
 	} {
 		t.Run(name, func(t *testing.T) {
-			node := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+			node := corev1.Node{Name: "n1"}
 			node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: c.ready, LastTransitionTime: metav1.NewTime(c.since)}}
 			mon := plan.Mon{PodNode: "n1", ScheduledAt: scheduled}
 

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -112,7 +111,7 @@ func TestRookSemantics(t *testing.T) {
 // Rook pins a mon by ROOK_CUSTOM_HOSTNAME_LABEL, and stores that label's value as the mon's hostname.
 func TestAdoptedMonStaysPinnedByCustomHostLabel(t *testing.T) {
 	node := func(name, host, slot string) *corev1.Node {
-		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: host, "slot": slot}}}
+		return &corev1.Node{Name: name, Labels: map[string]string{corev1.LabelHostname: host, "slot": slot}}
 	}
 	for name, c := range map[string]struct {
 		nodes    []client.Object
@@ -126,7 +125,7 @@ func TestAdoptedMonStaysPinnedByCustomHostLabel(t *testing.T) {
 	} {
 		cl, objs := bootstrappedCluster()
 
-		list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, Data: map[string]string{
+		list := &corev1.ConfigMap{Namespace: cl.Namespace, Name: endpoints.ConfigMap, Data: map[string]string{
 			"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": `{"node":{"a":{"Name":"n1","Hostname":"h1"}}}`,
 		}}
 		s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{NodeSelector: map[string]string{"slot": "h1"}}))...)

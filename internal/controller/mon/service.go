@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -117,7 +116,7 @@ func deleteMisaddressed(cl *cephv1.CephCluster, observed Observed, result *kit.P
 
 		want := mon.Addr.Addr().String()
 		if service.Spec.ClusterIP != want && !slices.Contains(service.Spec.ClusterIPs, want) {
-			result.Delete = append(result.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: service.Namespace, Name: service.Name, UID: service.UID}})
+			result.Delete = append(result.Delete, &corev1.Service{Namespace: service.Namespace, Name: service.Name, UID: service.UID})
 			result.Events = append(result.Events, kit.Event{Warning: true, Reason: "MonServiceRecreated",
 				Message: fmt.Sprintf("Service %s has address %s, but mon %s has %s; recreating it", service.Name, service.Spec.ClusterIP, id, want)})
 		}

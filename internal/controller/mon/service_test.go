@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -16,8 +15,8 @@ import (
 
 func monService(id, ip string) *corev1.Service {
 	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-" + id, Labels: map[string]string{"app": "rook-ceph-mon", "mon": id}},
-		Spec:       corev1.ServiceSpec{ClusterIP: ip},
+		Namespace: "rook-ceph", Name: "rook-ceph-mon-" + id, Labels: map[string]string{"app": "rook-ceph-mon", "mon": id},
+		Spec: corev1.ServiceSpec{ClusterIP: ip},
 	}
 }
 
@@ -50,7 +49,7 @@ func TestAServiceComesBackWithTheMonsAddress(t *testing.T) {
 			}
 
 			objs = append(objs, &corev1.ConfigMap{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"},
+				Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints",
 				Data: map[string]string{
 					"data": "a=10.96.0.1:3300,b=10.96.0.2:3300", "maxMonId": "1", "mapping": "{}", "joinedMons": "a,b",
 				},

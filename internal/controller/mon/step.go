@@ -49,7 +49,7 @@ func planStep(cl *cephv1.CephCluster, observed Observed, step plan.Action, resul
 
 	case plan.RestartPod:
 		pod := observed.LostStorePods[step.IDs[0]]
-		gone := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID}}
+		gone := &corev1.Pod{Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID}
 		result.Do = append(result.Do, kit.Confirmed{Check: StoreGone{Mon: step.IDs[0], Pod: pod.Name}, Then: kit.Delete{Object: gone}})
 		result.Await(&kit.Wait{Reason: plan.ReasonStoreMissing, Message: "mon " + step.IDs[0] + " is rebuilding its store from the quorum", For: time.Second})
 
@@ -133,7 +133,7 @@ func planAbandon(cl *cephv1.CephCluster, observed Observed, step plan.Action, re
 		if !mon.Listed {
 			result.Delete = append(result.Delete, &corev1.Service{ObjectMeta: meta})
 		}
-		result.Delete = append(result.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: spec.CanaryName(id), Namespace: cl.Namespace}})
+		result.Delete = append(result.Delete, &corev1.Pod{Name: spec.CanaryName(id), Namespace: cl.Namespace})
 	}
 
 	mayLeaveLeftovers := specUsesPVCs(cl) || deletesEmptyPVC || exportsServices(cl)

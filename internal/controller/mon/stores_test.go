@@ -13,7 +13,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
@@ -34,8 +33,8 @@ func monPod(id string) *corev1.Pod { return monPodWithInit(id, initStates{}) }
 
 func monPodWithInit(id string, states initStates) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-" + id + "-1", Labels: map[string]string{"app": "rook-ceph-mon", "mon": id}},
-		Spec:       corev1.PodSpec{NodeName: "n-" + id},
+		Namespace: "rook-ceph", Name: "rook-ceph-mon-" + id + "-1", Labels: map[string]string{"app": "rook-ceph-mon", "mon": id},
+		Spec: corev1.PodSpec{NodeName: "n-" + id},
 		Status: corev1.PodStatus{InitContainerStatuses: []corev1.ContainerStatus{
 			{Name: "copy-castellan-node", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}},
 			{Name: "init-mon-fs", State: corev1.ContainerState{Terminated: states.current}, LastTerminationState: corev1.ContainerState{Terminated: states.previous}},
@@ -85,8 +84,8 @@ func TestLiveChecksBeforeStoreRebuild(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cl, objs := bootstrappedCluster()
 			list := &corev1.ConfigMap{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"},
-				Data:       map[string]string{"data": "a=10.0.0.1:3300", "maxMonId": "2"},
+				Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints",
+				Data: map[string]string{"data": "a=10.0.0.1:3300", "maxMonId": "2"},
 			}
 			s := newStores(t, append(objs, list, monPodWithInit("b", initStates{current: exited(c.code)}))...)
 
@@ -98,11 +97,10 @@ func TestLiveChecksBeforeStoreRebuild(t *testing.T) {
 				fake.StopMon(id)
 			}
 
-			ctl := &Controller{Reader: access.Reader{
+			ctl := &Controller{
 				Cache: s.cache,
 				Live:  s.live,
-				Dial:  func(string, conn.Config) ceph.Commander { return fake },
-			}}
+				Dial:  func(string, conn.Config) ceph.Commander { return fake }}
 			c.check.Mon = "b"
 			c.check.Pod = "rook-ceph-mon-b-1"
 
@@ -224,7 +222,7 @@ func TestPVCIsRecreatedOnlyWhenSafe(t *testing.T) {
 				}
 			}
 			if c.pvcExists {
-				objs = append(objs, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-b"}})
+				objs = append(objs, &corev1.PersistentVolumeClaim{Namespace: "rook-ceph", Name: "rook-ceph-mon-b"})
 			}
 
 			s := newStores(t, objs...)

@@ -78,8 +78,8 @@ func TestDeploymentIsDeletedLast(t *testing.T) {
 	cl, objs, ceph := runningCluster(t, msgr2Port, "a", "b", "c")
 	cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}
 	d := monDeployment("d", corev1.PodSpec{Volumes: []corev1.Volume{{
-		Name:         "ceph-daemon-data",
-		VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-d"}},
+		Name:                  "ceph-daemon-data",
+		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-d"},
 	}}})
 	observed, _ := observeWith(t, newStores(t, append(objs, d)...), cl, ceph)
 
@@ -122,7 +122,7 @@ func TestAdvisoryConditions(t *testing.T) {
 
 		// The cache gets a copy of the endpoints with a finalizer, so that a deletion leaves them terminating.
 		s := newStores(t, objs...)
-		cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}}
+		cm := &corev1.ConfigMap{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}
 		if err := s.live.Get(t.Context(), client.ObjectKeyFromObject(cm), cm); err != nil {
 			t.Fatal(err)
 		}

@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/kit"
 )
@@ -56,7 +55,7 @@ func TestPVCsFollowTheirTemplate(t *testing.T) {
 				pvc.Status = corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, Capacity: pvc.Spec.Resources.Requests.DeepCopy()}
 			}
 		}
-		fixture.objs = append(fixture.objs, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, AllowVolumeExpansion: new(true)})
+		fixture.objs = append(fixture.objs, &storagev1.StorageClass{Name: "fast", AllowVolumeExpansion: new(true)})
 
 		expansions, condition := fixture.observe(c.after).planVolumes(fixture.cl)
 		if len(expansions) != c.wantExpansions {

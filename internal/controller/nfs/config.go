@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 )
@@ -118,5 +117,5 @@ func (b Builder) ConfigMap(id string) *corev1.ConfigMap {
 		files["config"] += quietKerberos
 	}
 
-	return &corev1.ConfigMap{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}, ObjectMeta: metav1.ObjectMeta{Name: b.Name(id)}, Data: files}
+	return &corev1.ConfigMap{APIVersion: "v1", Kind: "ConfigMap", Name: b.Name(id), Data: files}
 }

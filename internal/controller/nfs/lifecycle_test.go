@@ -11,7 +11,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
@@ -239,7 +238,7 @@ func TestRemovalThatWouldTruncateTheIndexIsRefused(t *testing.T) {
 func TestDeletionIsBlocked(t *testing.T) {
 	n, theirs := myNFS(exporting("/a")), manualExport(1, "/theirs")
 	pv := func(name string, source corev1.PersistentVolumeSource) *corev1.PersistentVolume {
-		return &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: source}}
+		return &corev1.PersistentVolume{Name: name, Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: source}}
 	}
 	csi := func(clusterID string) *corev1.PersistentVolume {
 		return pv("csi-"+clusterID, corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{
@@ -409,14 +408,14 @@ func TestSecurity(t *testing.T) {
 
 // A pod is deleted by force only if it is terminating and its node is unreachable.
 func TestPodOfALostNodeIsDeleted(t *testing.T) {
-	n, node := myNFS(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}
+	n, node := myNFS(), &corev1.Node{Name: "n0"}
 	pod := &corev1.Pod{ObjectMeta: named("evicted"), Spec: corev1.PodSpec{NodeName: node.Name}}
 	pod.Labels, pod.Finalizers = map[string]string{"app": App, names.NFSLabel: "my", IDLabel: "a"}, []string{"example.com/kubelet"}
 	// expectForcedDeletions gives the node the condition Ready, and expects count actions a day later.
 	expectForcedDeletions := func(count int, ready corev1.ConditionStatus) kittest.Act {
 		return childtest.Step("observe", func(ctx context.Context, f *fixture) error {
 			ctx = kit.WithRequest(ctx, kit.Request{Now: kittest.Epoch().AddDate(0, 0, 1)})
-			s, stored := state{Builder: Builder{NFS: n}}, node.DeepCopy()
+			s, stored := state{NFS: n}, node.DeepCopy()
 			err := f.Client.Create(ctx, stored)
 			stored.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}
 			err = errors.Join(err, f.Client.Status().Update(ctx, stored))

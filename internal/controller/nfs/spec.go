@@ -9,7 +9,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -84,8 +83,8 @@ func (b Builder) Service(id string, headless bool) *corev1.Service {
 	}
 
 	service := &corev1.Service{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
-		ObjectMeta: metav1.ObjectMeta{Name: b.Name(id), Labels: podspec.Labels(b.Cluster, b.daemon(id, ""))},
+		APIVersion: "v1", Kind: "Service",
+		Name: b.Name(id), Labels: podspec.Labels(b.Cluster, b.daemon(id, "")),
 		Spec: corev1.ServiceSpec{
 			Selector: b.selector(id),
 			// No other pod could take the traffic, and a server that lacks one export still serves the others.
@@ -117,9 +116,9 @@ func (b Builder) Deployment(id, keyVersion string) *appsv1.Deployment {
 	cluster.LogCollector = nil // Ganesha writes no log file
 	user := podspec.UserOfChild(b.NFS)
 	configMapVolume := func(name string, items ...corev1.KeyToPath) corev1.Volume {
-		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
-			LocalObjectReference: corev1.LocalObjectReference{Name: b.Name(id)}, Items: items,
-		}}}
+		return corev1.Volume{Name: name, ConfigMap: &corev1.ConfigMapVolumeSource{
+			Name: b.Name(id), Items: items,
+		}}
 	}
 
 	// The files are mounted one by one with subPath, which fails if the kubelet rewrites their volume at that moment.
@@ -158,7 +157,7 @@ func (b Builder) Deployment(id, keyVersion string) *appsv1.Deployment {
 }
 
 func emptyDir(name string) corev1.Volume {
-	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}
+	return corev1.Volume{Name: name, EmptyDir: &corev1.EmptyDirVolumeSource{}}
 }
 
 func configFile(key, path string) corev1.VolumeMount {

@@ -91,24 +91,24 @@ func (w *world) make(t testing.TB, objs ...client.Object) {
 }
 
 func node(name string) *corev1.Node {
-	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: "host-" + name}}}
+	return &corev1.Node{Name: name, Labels: map[string]string{corev1.LabelHostname: "host-" + name}}
 }
 
 // daemon returns the pod of a Ceph daemon. It tolerates a taint that is named after its kind, and a built-in one.
 func daemon(node, kind, id string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-" + kind + "-" + id, Namespace: ns, Labels: map[string]string{"app": "rook-ceph-" + kind, "rook_cluster": ns, "ceph_daemon_type": kind}},
-		Spec:       corev1.PodSpec{NodeName: node, Tolerations: []corev1.Toleration{{Key: kind, Operator: corev1.TolerationOpExists}, {Key: "node.kubernetes.io/not-ready", Operator: corev1.TolerationOpExists}}},
-		Status:     corev1.PodStatus{Phase: corev1.PodRunning},
+		Name: "rook-ceph-" + kind + "-" + id, Namespace: ns, Labels: map[string]string{"app": "rook-ceph-" + kind, "rook_cluster": ns, "ceph_daemon_type": kind},
+		Spec:   corev1.PodSpec{NodeName: node, Tolerations: []corev1.Toleration{{Key: kind, Operator: corev1.TolerationOpExists}, {Key: "node.kubernetes.io/not-ready", Operator: corev1.TolerationOpExists}}},
+		Status: corev1.PodStatus{Phase: corev1.PodRunning},
 	}
 }
 
 // cephCluster returns a bootstrapped cluster that has been ready.
 func cephCluster(change ...func(*cephv1.CephCluster)) *cephv1.CephCluster {
 	cl := &cephv1.CephCluster{
-		ObjectMeta: metav1.ObjectMeta{Name: "my", Namespace: ns},
-		Spec:       cephv1.ClusterSpec{CephVersion: cephv1.CephVersionSpec{Image: oldImage}, DataDirHostPath: "/var/lib/rook", CrashCollector: cephv1.CrashCollectorSpec{DaysToRetain: 7}},
-		Status:     cephv1.ClusterStatus{ObservedGeneration: 1, CephVersion: &cephv1.ClusterVersion{Image: oldImage, Version: "20.2.4-0"}},
+		Name: "my", Namespace: ns,
+		Spec:   cephv1.ClusterSpec{CephVersion: cephv1.CephVersionSpec{Image: oldImage}, DataDirHostPath: "/var/lib/rook", CrashCollector: cephv1.CrashCollectorSpec{DaysToRetain: 7}},
+		Status: cephv1.ClusterStatus{ObservedGeneration: 1, CephVersion: &cephv1.ClusterVersion{Image: oldImage, Version: "20.2.4-0"}},
 	}
 	for _, c := range change {
 		c(cl)
@@ -167,8 +167,8 @@ func (w *world) runFactsJob(ctx context.Context) (bool, error) {
 	job := jobs.Items[0]
 	facts := wire.ImageFacts{UID: 167, GID: 167, Exporter: w.exporter[job.Annotations[names.ImageAnnotation]]}
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: job.Name + "-" + string(job.UID), Namespace: ns, Labels: job.Spec.Template.Labels, OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: job.Name, UID: job.UID}}},
-		Spec:       job.Spec.Template.Spec,
+		Name: job.Name + "-" + string(job.UID), Namespace: ns, Labels: job.Spec.Template.Labels, OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: job.Name, UID: job.UID}},
+		Spec: job.Spec.Template.Spec,
 	}
 	if err := w.c.Create(ctx, pod); err != nil {
 		return false, err

@@ -9,7 +9,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
@@ -213,7 +212,7 @@ func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, exportersE
 	case exportersEnabled:
 		set.Apply = append(set.Apply, spec.ExporterService(observed.Cluster, exporter))
 	case !keepExisting:
-		set.Delete = append(set.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.ExporterApp, Namespace: observed.Cluster.Namespace}})
+		set.Delete = append(set.Delete, &corev1.Service{Name: spec.ExporterApp, Namespace: observed.Cluster.Namespace})
 	}
 	return set
 }
@@ -325,7 +324,7 @@ func planIdle(observed Observed, deployment *appsv1.Deployment, node string, set
 }
 
 func deploymentRef(d *appsv1.Deployment) *appsv1.Deployment {
-	return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: d.Name, Namespace: d.Namespace, UID: d.UID}}
+	return &appsv1.Deployment{Name: d.Name, Namespace: d.Namespace, UID: d.UID}
 }
 
 // planPruner plans the CronJob that deletes old crash reports.
@@ -334,7 +333,7 @@ func planPruner(cl *cephv1.CephCluster, observed Observed, enabled bool) kit.Pla
 	days := cl.Spec.CrashCollector.DaysToRetain
 	switch {
 	case !enabled || days == 0 || days > unhandled.MaxCrashDays:
-		plan.Delete = append(plan.Delete, &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Name: spec.Pruner, Namespace: observed.Cluster.Namespace}})
+		plan.Delete = append(plan.Delete, &batchv1.CronJob{Name: spec.Pruner, Namespace: observed.Cluster.Namespace})
 	case observed.Facts != nil && observed.KeyVersions[spec.CrashSecret] != "":
 		user := podspec.UserOf(&cl.Spec, cephv1.KeyCrashCollector, cephv1.ResourcesKeyCrashCollector)
 		plan.Apply = append(plan.Apply, spec.CrashPruner(observed.Cluster, days, user))

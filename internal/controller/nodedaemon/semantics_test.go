@@ -7,7 +7,6 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
@@ -18,7 +17,7 @@ import (
 // Each row gives a rule, a CephCluster's spec, one of the functions below that extracts an effect of the spec, and the expected effect.
 func TestRookSemantics(t *testing.T) {
 	node := func(name string) *corev1.Node {
-		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}}
+		return &corev1.Node{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}
 	}
 	observed := Observed{
 		Facts:         &wire.ImageFacts{},

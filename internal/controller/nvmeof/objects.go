@@ -158,11 +158,11 @@ func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
 		}},
 		Volumes: []corev1.Volume{
 			// The gateway keeps opening new connections, so its ceph.conf must follow the mons.
-			{Name: "ceph", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
-				{ConfigMap: &corev1.ConfigMapProjection{LocalObjectReference: corev1.LocalObjectReference{Name: configName(id)}}},
-				{Secret: &corev1.SecretProjection{LocalObjectReference: corev1.LocalObjectReference{Name: s.user(id).Secret}}},
-			}}}},
-			{Name: "config", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+			{Name: "ceph", Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
+				{ConfigMap: &corev1.ConfigMapProjection{Name: configName(id)}},
+				{Secret: &corev1.SecretProjection{Name: s.user(id).Secret}},
+			}}},
+			{Name: "config", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 		},
 	}
 	podspec.Place(&pod, s.userSettings.Placement)
@@ -179,8 +179,8 @@ func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
 
 func (s *state) service(id, suffix string, ports []corev1.ServicePort) *corev1.Service {
 	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.gw.Namespace, Name: nameOf(id) + suffix},
-		Spec:       corev1.ServiceSpec{Selector: map[string]string{"app": app, "ceph_daemon_id": id}, Ports: ports},
+		Namespace: s.gw.Namespace, Name: nameOf(id) + suffix,
+		Spec: corev1.ServiceSpec{Selector: map[string]string{"app": app, "ceph_daemon_id": id}, Ports: ports},
 	}
 }
 
@@ -218,8 +218,8 @@ func (s *state) objects(id string) []kit.Object {
 	}
 
 	return append(list, service, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: configName(id)},
-		Data:       map[string]string{configKey: s.config(id), "ceph.conf": s.cephConf},
+		Name: configName(id),
+		Data: map[string]string{configKey: s.config(id), "ceph.conf": s.cephConf},
 	})
 }
 

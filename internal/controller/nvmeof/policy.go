@@ -98,7 +98,7 @@ func (s *state) policy(id string) *networkingv1.NetworkPolicy {
 		}
 	}
 
-	return &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Name: nameOf(id)}, Spec: networkingv1.NetworkPolicySpec{
+	return &networkingv1.NetworkPolicy{Name: nameOf(id), Spec: networkingv1.NetworkPolicySpec{
 		PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{"app": app, "ceph_daemon_id": id}},
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
 		Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: open}, {From: s.managers}},

@@ -56,11 +56,10 @@ func admits(want string, ports ...int32) kittest.Act {
 // The management ports are gatewayPort, 5500 by default, and the port below it. They admit the cluster's namespace and,
 // once there is a driver on the host network, its namespace and the nodes' internal addresses.
 func TestManagementPortsAreClosedToTenants(t *testing.T) {
-	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "drivers", Name: "nvmeof.csi.ceph.com", UID: "driver"}}
-	plugin := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
+	driver := &csiv1.Driver{Namespace: "drivers", Name: "nvmeof.csi.ceph.com", UID: "driver"}
+	plugin := &appsv1.Deployment{
 		Namespace: driver.Namespace, Name: driver.Name + "-ctrlplugin", Labels: map[string]string{names.OwnedLabel: "true"},
-		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(driver, csiv1.SchemeGroupVersion.WithKind("Driver"))},
-	}}
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(driver, csiv1.SchemeGroupVersion.WithKind("Driver"))}}
 	plugin.Spec.Template.Spec = corev1.PodSpec{HostNetwork: true, Containers: []corev1.Container{{Name: "plugin"}}}
 	node := &corev1.Node{ObjectMeta: named("n"), Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{
 		{Type: corev1.NodeInternalIP, Address: "10.1.0.1"}, {Type: corev1.NodeExternalIP, Address: "192.0.2.1"},
@@ -88,11 +87,10 @@ func TestManagementPortsAreClosedToTenants(t *testing.T) {
 
 func TestTenantCannotPoseAsADriver(t *testing.T) {
 	// The garbage collector does not remove the forgery, because it also has an owner that exists.
-	anchor := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "anchor"}}
-	absent := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "nvmeof.csi.ceph.com", UID: "absent"}}
-	forged := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "tenant", Name: absent.Name + "-ctrlplugin", Labels: map[string]string{names.OwnedLabel: "true"},
-	}}
+	anchor := &corev1.ConfigMap{Namespace: "tenant", Name: "anchor"}
+	absent := &csiv1.Driver{Namespace: "tenant", Name: "nvmeof.csi.ceph.com", UID: "absent"}
+	forged := &appsv1.Deployment{
+		Namespace: "tenant", Name: absent.Name + "-ctrlplugin", Labels: map[string]string{names.OwnedLabel: "true"}}
 	forged.Spec.Template.Spec.Containers = []corev1.Container{{Name: "plugin"}}
 	forge := ct.Step("a tenant's Deployment", func(ctx context.Context, f *ct.Fixture) error {
 		err := f.Client.Create(ctx, anchor)

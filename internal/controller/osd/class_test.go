@@ -36,7 +36,7 @@ func treeWith(host string, id int) cephosd.Tree {
 // newOSD returns a cluster whose only OSD, osd.0, has just been prepared in raw mode on a spinning disk of node n1.
 // It has never booted, and has no Deployment yet.
 func newOSD() DaemonObserved {
-	record := reports.Record{OSD: wire.OSD{ID: 0, UUID: "u", Mode: "raw", Data: wire.Part{Path: "/dev/sdb", Rotational: true}}, Node: "n1", Host: "n1"}
+	record := reports.Record{ID: 0, UUID: "u", Mode: "raw", Data: wire.Part{Path: "/dev/sdb", Rotational: true}, Node: "n1", Host: "n1"}
 	return DaemonObserved{
 		Cluster:   podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i", NodeImage: "n"},
 		Desired:   map[int]*rollout.Recipe{},

@@ -6,16 +6,13 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -34,20 +31,20 @@ func deployment(id int, image string) *appsv1.Deployment {
 func TestLingeringPodBlocksStart(t *testing.T) {
 	pod := func(name, id string) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, Labels: map[string]string{"app": spec.App, names.OSDIDLabel: id}},
-			Spec:       corev1.PodSpec{NodeName: "lost"},
+			Namespace: "ns", Name: name, Labels: map[string]string{"app": spec.App, names.OSDIDLabel: id},
+			Spec: corev1.PodSpec{NodeName: "lost"},
 		}
 	}
 
 	// osd.0 runs. osd.1 and osd.2 are to be created, but the old pod of osd.1 still exists.
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
+	cl := &cephv1.CephCluster{Namespace: "ns"}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "new", Version: "20.2.4-0"}
 	observed := DaemonObserved{
-		Objects:   inventory.Objects{Deployments: map[int]*appsv1.Deployment{0: deployment(0, "new")}},
-		OSDs:      inventory.Rows{1: {Ceph: inventory.State{Exists: true, UUID: "v"}}, 2: {Ceph: inventory.State{Exists: true, UUID: "w"}}},
-		MapRead:   true,
-		Desired:   map[int]*rollout.Recipe{1: {Build: deployment(1, "new").DeepCopy}, 2: {Build: deployment(2, "new").DeepCopy}},
-		Decisions: []plan.Decision{{ID: 1, Action: plan.Create}, {ID: 2, Action: plan.Create}},
+		Deployments: map[int]*appsv1.Deployment{0: deployment(0, "new")},
+		OSDs:        inventory.Rows{1: {Ceph: inventory.State{Exists: true, UUID: "v"}}, 2: {Ceph: inventory.State{Exists: true, UUID: "w"}}},
+		MapRead:     true,
+		Desired:     map[int]*rollout.Recipe{1: {Build: deployment(1, "new").DeepCopy}, 2: {Build: deployment(2, "new").DeepCopy}},
+		Decisions:   []plan.Decision{{ID: 1, Action: plan.Create}, {ID: 2, Action: plan.Create}},
 	}
 
 	scheme := runtime.NewScheme()
@@ -59,7 +56,7 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c := &Daemons{Reader: access.Reader{Live: store.Client()}}
+	c := &Daemons{Live: store.Client()}
 	if err := c.findLeftoverPods(t.Context(), cl, &observed); err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +73,7 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 // If only the do-not-reconcile label remains of a replacement, the wait for the unbooted OSD must
 // name that label.
 func TestSkipLabelReportedAsBlocker(t *testing.T) {
-	madeFor := func(uuid string) reports.Record { return reports.Record{OSD: wire.OSD{UUID: uuid}} }
+	madeFor := func(uuid string) reports.Record { return reports.Record{UUID: uuid} }
 	skipped := inventory.Workload{Record: madeFor("old"), Skipped: true}
 	for _, tc := range []struct {
 		name     string

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -34,12 +33,12 @@ func TestOnlyClustersThatAreGoneAreWiped(t *testing.T) {
 		"failed read":    {wipeEnabled: true, listFails: true, wantProblem: true},
 		"being restored": {wipeEnabled: true, unknownFSID: true, wantProblem: true},
 	} {
-		running := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "a"}}
+		running := &cephv1.CephCluster{Namespace: "a", Name: "a"}
 		running.Status.CephStatus = &cephv1.CephStatus{FSID: "running"}
-		retained := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "b", Name: "rook-ceph-mon"}, Data: map[string][]byte{"fsid": []byte("Retained\n")}}
+		retained := &corev1.Secret{Namespace: "b", Name: "rook-ceph-mon", Data: map[string][]byte{"fsid": []byte("Retained\n")}}
 		api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(running, retained)
 		if tc.unknownFSID {
-			api.WithObjects(&cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "c", Name: "c"}})
+			api.WithObjects(&cephv1.CephCluster{Namespace: "c", Name: "c"})
 		}
 		if !tc.listFails { // the fake client refuses a field selector without an index
 			api.WithIndex(&corev1.Secret{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} })

@@ -9,7 +9,6 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -51,7 +50,7 @@ func (c *Provisioner) findLeftovers(
 		if _, _, ended := kube.JobEnd(job); !ended {
 			keptMaps.Insert(report)
 		} else if report != "" && statusMaps[report] == nil && job.DeletionTimestamp == nil {
-			observed.Leftovers = append(observed.Leftovers, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: job.Name, UID: job.UID}})
+			observed.Leftovers = append(observed.Leftovers, &batchv1.Job{Namespace: job.Namespace, Name: job.Name, UID: job.UID})
 		}
 	}
 

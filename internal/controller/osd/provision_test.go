@@ -6,7 +6,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 
@@ -24,14 +23,14 @@ import (
 // spec.storage.nodes may use a custom hostname label, and deleting a Node does not change where
 // the Deployment is pinned.
 func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	cl := &cephv1.CephCluster{Namespace: "ns", Name: "c"}
 	cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "rack1-slot2", Config: map[string]string{"deviceClass": "fast"}}}
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1.example.com", Labels: map[string]string{corev1.LabelHostname: "n1", "example.com/slot": "rack1-slot2"}}}
+	node := &corev1.Node{Name: "n1.example.com", Labels: map[string]string{corev1.LabelHostname: "n1", "example.com/slot": "rack1-slot2"}}
 	record := reports.Record{Node: "n1.example.com", Host: "n1"}
 	record.ID, record.UUID, record.Mode = 0, "u", "raw"
 
 	observed := DaemonObserved{
-		HostLabel: "example.com/slot", Objects: inventory.Objects{Nodes: nodesOf(node)}, Desired: map[int]*rollout.Recipe{},
+		HostLabel: "example.com/slot", Nodes: nodesOf(node), Desired: map[int]*rollout.Recipe{},
 		OSDs:      inventory.Rows{0: {Ceph: inventory.State{Exists: true, UUID: "u"}}},
 		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 	}
@@ -66,14 +65,14 @@ func TestDiscoveredDevicesReachClustersOfAllNamespaces(t *testing.T) {
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	here := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "a"}}
-	there := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "elsewhere", Name: "b"}}
+	here := &cephv1.CephCluster{Namespace: "rook-ceph", Name: "a"}
+	there := &cephv1.CephCluster{Namespace: "elsewhere", Name: "b"}
 	store, err := kittest.NewStore(scheme, here, there)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	found := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "local-device-n1", Labels: map[string]string{"app": "rook-discover"}}}
+	found := &corev1.ConfigMap{Namespace: "rook-ceph", Name: "local-device-n1", Labels: map[string]string{"app": "rook-discover"}}
 	keys := map[kit.Key]bool{}
 	for _, w := range ProvisionOptions().Watches {
 		if _, ok := w.Object.(*corev1.ConfigMap); !ok {

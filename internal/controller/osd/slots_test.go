@@ -5,7 +5,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/access"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -64,7 +63,7 @@ func TestUnknownSlots(t *testing.T) {
 			wantBlocked: true,
 		},
 	} {
-		d := appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(c.id), Labels: map[string]string{"app": spec.App, names.OSDIDLabel: string(rune('0' + c.id))}, Annotations: map[string]string{}}}
+		d := appsv1.Deployment{Name: spec.Name(c.id), Labels: map[string]string{"app": spec.App, names.OSDIDLabel: string(rune('0' + c.id))}, Annotations: map[string]string{}}
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
 		for _, a := range c.annotations {
 			d.Annotations[a] = "x"

@@ -111,7 +111,7 @@ func replaceStranded(observed DaemonObserved, result *kit.Plan) {
 		// The resourceVersion precondition spares a pod that has changed since: the OSD may have
 		// come up.
 		result.Delete = append(result.Delete, &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID, ResourceVersion: pod.ResourceVersion},
+			Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID, ResourceVersion: pod.ResourceVersion,
 		})
 		result.Events = append(result.Events, kit.Event{Warning: true, Reason: "OSDPodRecreated", Message: fmt.Sprintf(
 			"%s no longer starts in pod %s; recreating the pod because its device name may have changed", ceph.OSDName(stranded.ID), pod.Name)})

@@ -10,7 +10,6 @@ import (
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -42,8 +41,8 @@ func TestStrandedOSDGetsNewPod(t *testing.T) {
 			s.State.Waiting = &corev1.ContainerStateWaiting{Reason: h.waiting}
 		}
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "pod", Labels: map[string]string{"app": spec.App, names.OSDIDLabel: "0"}},
-			Spec:       corev1.PodSpec{NodeName: "n1"},
+			Namespace: "ns", Name: "pod", Labels: map[string]string{"app": spec.App, names.OSDIDLabel: "0"},
+			Spec: corev1.PodSpec{NodeName: "n1"},
 			Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{s}, Conditions: []corev1.PodCondition{
 				{Type: corev1.PodInitialized, Status: corev1.ConditionTrue, LastTransitionTime: at(1)},
 				{Type: corev1.PodReady, Status: h.ready, LastTransitionTime: at(h.since)},
@@ -52,7 +51,7 @@ func TestStrandedOSDGetsNewPod(t *testing.T) {
 	}
 	onPVC := func(deleted *metav1.Time) func(*DaemonObserved) {
 		return func(s *DaemonObserved) {
-			s.Decisions[0].Record.Volumes = &wire.Volumes{PVCs: wire.PVCs{Data: "data"}}
+			s.Decisions[0].Record.Volumes = &wire.Volumes{Data: "data"}
 			s.Sets.PVCs = map[string]*corev1.PersistentVolumeClaim{"data": {ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: deleted}}}
 		}
 	}
@@ -115,17 +114,17 @@ func TestStrandedOSDGetsNewPod(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+			node := &corev1.Node{Name: "n1"}
 			node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 			observed := DaemonObserved{
-				Objects: inventory.Objects{Nodes: nodesOf(node)}, Decisions: []plan.Decision{{ID: 0, Action: plan.Keep}},
+				Nodes: nodesOf(node), Decisions: []plan.Decision{{ID: 0, Action: plan.Keep}},
 				OSDs: inventory.Rows{0: {Ceph: inventory.State{Exists: true, UUID: "u", Booted: true}}},
 			}
 			if c.change != nil {
 				c.change(&observed)
 			}
 
-			if err := (&Daemons{Reader: access.Reader{Cache: store.Client()}}).inspectPodsOfDownOSDs(t.Context(), &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}, &observed); err != nil {
+			if err := (&Daemons{Cache: store.Client()}).inspectPodsOfDownOSDs(t.Context(), &cephv1.CephCluster{Namespace: "ns"}, &observed); err != nil {
 				t.Fatal(err)
 			}
 

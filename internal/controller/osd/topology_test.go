@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -22,7 +21,7 @@ type topology struct{ zone, rack string }
 
 func nodeAt(name string, at topology) *corev1.Node {
 	labels := map[string]string{corev1.LabelHostname: name, corev1.LabelTopologyZone: at.zone, "topology.rook.io/rack": at.rack}
-	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
+	return &corev1.Node{Name: name, Labels: labels}
 }
 
 // fixedTree is a Ceph that answers `osd tree`.

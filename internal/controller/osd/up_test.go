@@ -36,7 +36,7 @@ func TestNoAdviceToDeleteAnotherClustersPVC(t *testing.T) {
 	for _, fsid := range []string{"ours", "theirs"} {
 		observed := DaemonObserved{MapRead: true}
 		observed.Cluster.FSID = "ours"
-		observed.Sets.Members = []deviceset.Member{{Record: deviceset.Record{OSD: wire.OSD{UUID: "u", FSID: fsid, Volumes: &wire.Volumes{}}}}}
+		observed.Sets.Members = []deviceset.Member{{UUID: "u", FSID: fsid, Volumes: &wire.Volumes{}}}
 		if got := upCondition(&cephv1.CephCluster{}, observed).Message; strings.Contains(got, "delete") != (fsid == "ours") {
 			t.Errorf("fsid %s: message = %q, want the advice to delete only for ours", fsid, got)
 		}

@@ -27,9 +27,9 @@ func pairedSites(now time.Time, primaryHere bool, copyReport string) state {
 		return images.Mirroring{Mode: images.ModeImage, Images: []images.MirroredImage{image}}
 	}
 
-	s := state{Now: now, Services: map[int]rbd.PoolService{0: {Leader: true}}, ImageNames: map[string]string{"here": "vol"}}
-	s.At = poolP
-	s.Schedules = every("5m", rbd.Level{WholePool: true})
+	s := state{Now: now, Services: map[int]rbd.PoolService{0: {Leader: true}}, ImageNames: map[string]string{"here": "vol"},
+		At:        poolP,
+		Schedules: every("5m", rbd.Level{WholePool: true})}
 	s.Local.PoolMirroring.Peers = []images.Peer{{Direction: images.BothWays, MirrorUUID: "peer"}}
 	s.Local.Mirroring = site("here", local, remote)
 	s.Remote = &side{Mirroring: site("there", remote, local), Schedules: s.Schedules, ImageNames: map[string]string{"there": "vol"}}

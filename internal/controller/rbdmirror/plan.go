@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
@@ -433,7 +432,7 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 	// Nothing is left to undo in Ceph.
 	cleared := clearStatus(obj)
 	if s.Level.WholePool {
-		cleared.Delete = []kit.Object{&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pool.Namespace, Name: s.tokenSecret()}}}
+		cleared.Delete = []kit.Object{&corev1.Secret{Namespace: s.Pool.Namespace, Name: s.tokenSecret()}}
 	}
 	return cleared
 }

@@ -45,7 +45,7 @@ func TestCapturedStatus(t *testing.T) {
 	f.Ceph.Inject(cephtest.Fault{Prefix: "service status", Answer: captured[json.RawMessage](t, "service-status")})
 
 	capturedAt := time.Unix(1798172194, 0)
-	s := state{target: target{At: poolP, Pool: p}, Now: capturedAt}
+	s := state{At: poolP, Pool: p, Now: capturedAt}
 	err := f.Client.Create(ctx, p)
 	local, readErr := readSide(ctx, f.Ceph, rbd.Site{Pools: map[string]int{"p": 2}}, poolP, rbd.Level{})
 	s.Local = local

@@ -47,7 +47,7 @@ func Cached(pv *volume) bool {
 		csi.VolumeAttributes = map[string]string{volumes.RootPath: root}
 	}
 	spec := corev1.PersistentVolumeSpec{
-		PersistentVolumeSource:        corev1.PersistentVolumeSource{CSI: csi},
+		CSI:                           csi,
 		ClaimRef:                      pv.Spec.ClaimRef,
 		StorageClassName:              pv.Spec.StorageClassName,
 		PersistentVolumeReclaimPolicy: pv.Spec.PersistentVolumeReclaimPolicy,

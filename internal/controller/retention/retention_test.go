@@ -50,7 +50,7 @@ var annotationKeys = map[string]string{"expires": names.ExpiresAtAnnotation, "ho
 //	driver=NAME   another CSI driver
 func parseVolume(text string) *volume {
 	fields := strings.Fields(text)
-	pv := &volume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+	pv := &volume{Name: "pv"}
 	pv.Status.Phase = corev1.PersistentVolumePhase(fields[0])
 	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimPolicy(fields[1])
 	pv.Spec.StorageClassName = "class"
@@ -85,7 +85,7 @@ func describe(pv *volume) string {
 
 // classWith returns a StorageClass with the given retention time. For "off" the class has no such time, and for "deleted" the result is nil.
 func classWith(retention string) *storagev1.StorageClass {
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "class"}, Provisioner: "x.rbd.csi.ceph.com"}
+	class := &storagev1.StorageClass{Name: "class", Provisioner: "x.rbd.csi.ceph.com"}
 	if retention == "deleted" {
 		return nil
 	} else if retention != "off" {
@@ -150,7 +150,7 @@ const overdue = "Released Retain label=1h for=a expires=-1m"
 func policyAfter(t *testing.T, cache client.Client, live client.Reader, store *kittest.Store) string {
 	env := kit.Env{Client: cache, Live: live, Clock: clocktesting.NewFakeClock(kittest.Epoch())}
 	operator := Define(access.Reader{Cache: cache, Live: live}).Reconciler(env)
-	_, _ = operator.Reconcile(t.Context(), reconcile.Request{NamespacedName: kit.Key{Name: "pv"}}) // the outcome is checked
+	_, _ = operator.Reconcile(t.Context(), reconcile.Request{Name: "pv"}) // the outcome is checked
 
 	var pv volume
 	must(t, store.Client().Get(t.Context(), kit.Key{Name: "pv"}, &pv))
@@ -203,7 +203,7 @@ func TestStaleOrFailedReadsEndNoRetention(t *testing.T) {
 // storeWithPVC returns a store with objects, and with the PVC of parseVolume's volume. state describes that PVC with any of the words
 // "protected" (it has our finalizer), "mounted" (it has the finalizer of Kubernetes) and "deleted".
 func storeWithPVC(t *testing.T, state string, objects ...client.Object) *kittest.Store {
-	pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data"}}
+	pvc := &corev1.PersistentVolumeClaim{Namespace: "shop", Name: "data"}
 	pvc.Spec.VolumeName = "pv"
 	if strings.Contains(state, "protected") {
 		pvc.Finalizers = append(pvc.Finalizers, names.UndeleteFinalizer)
@@ -412,7 +412,7 @@ func TestLimitAffectsOnlyNewVolumesOfItsNamespace(t *testing.T) {
 			store := storeWithPVC(t, c.pvc, objects...)
 			expectProtection(t, store, store.Client(), outcome{volume: c.want, finalizer: c.want == protected})
 
-			report := Report{Reader: access.Reader{Cache: store.Client()}, Permitted: true}
+			report := Report{Cache: store.Client(), Permitted: true}
 			got, err := report.Conditions(t.Context())
 			must(t, err)
 			failing, limited := got[0], got[1]
@@ -443,7 +443,7 @@ func TestReport(t *testing.T) {
 		{permitted: false, object: parseVolume("Bound Delete label=1h"), want: "volume purge --all"},
 	} {
 		reader := newStore(t, c.object).Client()
-		report := Report{Reader: access.Reader{Cache: reader, Live: reader}, Permitted: c.permitted}
+		report := Report{Cache: reader, Live: reader, Permitted: c.permitted}
 		found, err := report.Conditions(t.Context())
 		must(t, err)
 		if got := found[0]; !strings.Contains(got.Text(), c.want) || (got.Status == "") != (c.want == "") {

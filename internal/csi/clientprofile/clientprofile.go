@@ -14,7 +14,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -81,7 +80,7 @@ func Owner(cl *cephv1.CephCluster, drivers string) *metav1.OwnerReference {
 // by commas.
 func Options(text string) map[string]string {
 	options := map[string]string{}
-	for _, item := range strings.Split(text, ",") {
+	for item := range strings.SplitSeq(text, ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(item), "=")
 		name = strings.TrimSpace(name)
 		if name != "" {
@@ -179,7 +178,7 @@ func (c Cluster) meta(name string) metav1.ObjectMeta {
 // the cluster's mount options, which apply to each profile that has none of its own.
 func (c Cluster) Connection(monitors []string, affinity *csiv1.ReadAffinitySpec, mirrors int) *csiv1.CephConnection {
 	obj := &csiv1.CephConnection{
-		TypeMeta:   metav1.TypeMeta{APIVersion: csiv1.SchemeGroupVersion.String(), Kind: "CephConnection"},
+		APIVersion: csiv1.SchemeGroupVersion.String(), Kind: "CephConnection",
 		ObjectMeta: c.meta(c.Namespace),
 		Spec:       csiv1.CephConnectionSpec{Monitors: monitors, ReadAffinity: affinity, RbdMirrorDaemonCount: mirrors},
 	}
@@ -191,7 +190,7 @@ func (c Cluster) Connection(monitors []string, affinity *csiv1.ReadAffinitySpec,
 
 func (c Cluster) profile(name string) *csiv1.ClientProfile {
 	return &csiv1.ClientProfile{
-		TypeMeta:   metav1.TypeMeta{APIVersion: csiv1.SchemeGroupVersion.String(), Kind: "ClientProfile"},
+		APIVersion: csiv1.SchemeGroupVersion.String(), Kind: "ClientProfile",
 		ObjectMeta: c.meta(name),
 		Spec:       csiv1.ClientProfileSpec{CephConnectionRef: corev1.LocalObjectReference{Name: c.Namespace}},
 	}
@@ -219,7 +218,7 @@ func (c Cluster) Default() *csiv1.ClientProfile {
 // in the CephCluster's namespace; "" selects the cluster's default Secret.
 func (c Cluster) RadosNamespace(id, namespace, provisioner, node string) *csiv1.ClientProfile {
 	p := c.profile(id)
-	p.Spec.Rbd = &csiv1.RbdConfigSpec{RadosNamespace: ptr.To(namespace), CephCsiSecrets: &csiv1.CephCsiSecretsSpec{
+	p.Spec.Rbd = &csiv1.RbdConfigSpec{RadosNamespace: new(namespace), CephCsiSecrets: &csiv1.CephCsiSecretsSpec{
 		ControllerPublishSecret: c.secret(or(provisioner, SecretRBDProvisioner)), NodePublishSecret: c.secret(or(node, SecretRBDNode)),
 	}}
 	return p
@@ -234,7 +233,7 @@ func (c Cluster) SubVolumeGroup(id, group, radosNamespace, provisioner string) *
 		CephCsiSecrets: &csiv1.CephCsiSecretsSpec{ControllerPublishSecret: c.secret(or(provisioner, SecretCephFSProvisioner))},
 	}
 	if radosNamespace != "" {
-		profile.Spec.CephFs.RadosNamespace = ptr.To(radosNamespace)
+		profile.Spec.CephFs.RadosNamespace = new(radosNamespace)
 	}
 	return profile
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -206,8 +205,8 @@ func TestRecord(t *testing.T) {
 
 	// A user's profile gets them through the connection.
 	userProfile := &csiv1.ClientProfile{
-		ObjectMeta: metav1.ObjectMeta{Name: "mine"},
-		Spec:       csiv1.ClientProfileSpec{CephFs: &csiv1.CephFsConfigSpec{SubVolumeGroup: "g"}},
+		Name: "mine",
+		Spec: csiv1.ClientProfileSpec{CephFs: &csiv1.CephFsConfigSpec{SubVolumeGroup: "g"}},
 	}
 	wantRecord(userProfile, conn,
 		`{"clusterID":"mine","monitors":["m"],"cephFS":{"subvolumeGroup":"g",`+options+`,"controllerPublishSecretRef":{}},`+

@@ -8,8 +8,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
@@ -36,7 +34,7 @@ func bothCounts(golden string) string {
 }
 
 func profile(name string) *csiv1.ClientProfile {
-	return &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	return &csiv1.ClientProfile{Name: name}
 }
 
 func connection(monitors ...string) *csiv1.CephConnection {
@@ -68,12 +66,12 @@ func TestBuild(t *testing.T) {
 
 	full := profile("full")
 	full.Spec.CephFs = &csiv1.CephFsConfigSpec{
-		SubVolumeGroup: "group", RadosNamespace: ptr.To("fsns"),
+		SubVolumeGroup: "group", RadosNamespace: new("fsns"),
 		KernelMountOptions: map[string]string{"recover_session": "clean", "noatime": "", "ms_mode": "secure"},
 		FuseMountOptions:   map[string]string{"debug": "", "attr_timeout": "3"},
 	}
-	full.Spec.Rbd = &csiv1.RbdConfigSpec{RadosNamespace: ptr.To("rbdns")}
-	full.Spec.Nvmeof = &csiv1.NvmeofConfigSpec{RadosNamespace: ptr.To("nvns"), CephCsiSecrets: &csiv1.CephCsiSecretsSpec{ControllerPublishSecret: secret("s")}}
+	full.Spec.Rbd = &csiv1.RbdConfigSpec{RadosNamespace: new("rbdns")}
+	full.Spec.Nvmeof = &csiv1.NvmeofConfigSpec{RadosNamespace: new("nvns"), CephCsiSecrets: &csiv1.CephCsiSecretsSpec{ControllerPublishSecret: secret("s")}}
 
 	connWithMirrors := connection("m")
 	connWithMirrors.Spec.RbdMirrorDaemonCount = 3
@@ -259,7 +257,7 @@ func TestParseErrors(t *testing.T) {
 }
 
 func mapping(name string, specs ...csiv1.MappingsSpec) csiv1.ClientProfileMapping {
-	return csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: csiv1.ClientProfileMappingSpec{Mappings: specs}}
+	return csiv1.ClientProfileMapping{Name: name, Spec: csiv1.ClientProfileMappingSpec{Mappings: specs}}
 }
 
 func pair(local, remote string, pools ...csiv1.BlockPoolIDPair) csiv1.MappingsSpec {

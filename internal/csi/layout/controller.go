@@ -76,7 +76,7 @@ func (d driver) deployment() *appsv1.Deployment {
 	return &appsv1.Deployment{
 		ObjectMeta: d.meta(name),
 		Spec: appsv1.DeploymentSpec{
-			Replicas: ptr.To(d.replicas()),
+			Replicas: new(d.replicas()),
 			Strategy: strategy,
 			Selector: selector(name),
 			Template: corev1.PodTemplateSpec{ObjectMeta: podMeta(name, plugin.PodCommonSpec, extraLabels), Spec: pod},
@@ -158,7 +158,7 @@ func (d driver) logWriterSecurity() *corev1.SecurityContext {
 		return nil
 	}
 	s := privileged()
-	s.Privileged = ptr.To(*p)
+	s.Privileged = new(*p)
 	return s
 }
 

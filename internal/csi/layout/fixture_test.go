@@ -60,21 +60,21 @@ func options() []option {
 	return []option{
 		{name: "base"},
 		{name: "liveness", spec: func(s *csiv1.DriverSpec) { s.Liveness = &csiv1.LivenessSpec{MetricsPort: 9080} }},
-		{name: "csi-addons", spec: func(s *csiv1.DriverSpec) { s.DeployCsiAddons = ptr.To(true) }},
+		{name: "csi-addons", spec: func(s *csiv1.DriverSpec) { s.DeployCsiAddons = new(true) }},
 		{
 			name:  "volume-condition",
-			spec:  func(s *csiv1.DriverSpec) { s.DeployCsiAddons = ptr.To(true) },
+			spec:  func(s *csiv1.DriverSpec) { s.DeployCsiAddons = new(true) },
 			input: func(in *layout.Input) { in.VolumeCondition = true },
 		},
 		{
 			name: "log-rotation",
 			spec: func(s *csiv1.DriverSpec) {
-				s.DeployCsiAddons = ptr.To(true)
+				s.DeployCsiAddons = new(true)
 				s.Log = &csiv1.LogSpec{
 					Verbosity: 4,
-					Rotation:  &csiv1.LogRotationSpec{Periodicity: "daily", MaxLogSize: ptr.To(resource.MustParse("500Mi")), MaxFiles: 5},
+					Rotation:  &csiv1.LogRotationSpec{Periodicity: "daily", MaxLogSize: new(resource.MustParse("500Mi")), MaxFiles: 5},
 				}
-				ctrl(s).Privileged = ptr.To(true)
+				ctrl(s).Privileged = new(true)
 			},
 		},
 		{
@@ -83,15 +83,15 @@ func options() []option {
 				node(s).Topology = &csiv1.TopologySpec{DomainLabels: []string{"topology.kubernetes.io/zone", "example.com/rack"}}
 			},
 		},
-		{name: "fencing", spec: func(s *csiv1.DriverSpec) { s.EnableFencing = ptr.To(true) }},
+		{name: "fencing", spec: func(s *csiv1.DriverSpec) { s.EnableFencing = new(true) }},
 		{
 			name: "host-network",
 			spec: func(s *csiv1.DriverSpec) {
-				ctrl(s).HostNetwork = ptr.To(true)
+				ctrl(s).HostNetwork = new(true)
 				s.Liveness = &csiv1.LivenessSpec{MetricsPort: 9080}
 			},
 		},
-		{name: "selinux", spec: func(s *csiv1.DriverSpec) { node(s).EnableSeLinuxHostMount = ptr.To(true) }},
+		{name: "selinux", spec: func(s *csiv1.DriverSpec) { node(s).EnableSeLinuxHostMount = new(true) }},
 		{
 			name: "mount-options",
 			spec: func(s *csiv1.DriverSpec) {
@@ -107,8 +107,8 @@ func options() []option {
 		{
 			name: "resources",
 			spec: func(s *csiv1.DriverSpec) {
-				s.DeployCsiAddons = ptr.To(true)
-				s.GenerateOMapInfo = ptr.To(true)
+				s.DeployCsiAddons = new(true)
+				s.GenerateOMapInfo = new(true)
 				s.Liveness = &csiv1.LivenessSpec{MetricsPort: 9080}
 				s.Log = &csiv1.LogSpec{Rotation: &csiv1.LogRotationSpec{Periodicity: "weekly"}}
 				node(s).Resources = csiv1.NodePluginResourcesSpec{
@@ -154,15 +154,15 @@ func options() []option {
 		{
 			name: "pods",
 			spec: func(s *csiv1.DriverSpec) {
-				s.ClusterName = ptr.To("east")
-				s.GenerateOMapInfo = ptr.To(true)
+				s.ClusterName = new("east")
+				s.GenerateOMapInfo = new(true)
 				s.GRpcTimeout = 30
-				s.AttachRequired = ptr.To(false)
+				s.AttachRequired = new(false)
 				s.FsGroupPolicy = storagev1.NoneFSGroupPolicy
 				s.LeaderElection = &csiv1.LeaderElectionSpec{LeaseDuration: 60, RenewDeadline: 40, RetryPeriod: 10}
 				common := csiv1.PodCommonSpec{
-					ServiceAccountName: ptr.To("own-sa"),
-					PriorityClassName:  ptr.To("high"),
+					ServiceAccountName: new("own-sa"),
+					PriorityClassName:  new("high"),
 					Labels:             map[string]string{"team": "storage", "app": "not-this"},
 					Annotations:        map[string]string{"note": "x"},
 					Affinity: &corev1.Affinity{
@@ -201,7 +201,7 @@ func options() []option {
 					Replicas:      ptr.To[int32](3),
 					DeploymentStrategy: &appsv1.DeploymentStrategy{
 						Type:          appsv1.RollingUpdateDeploymentStrategyType,
-						RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: ptr.To(intstr.FromInt32(0))},
+						RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromInt32(0))},
 					},
 				}
 			},
@@ -223,8 +223,8 @@ func input(kind csiv1.DriverType, o option) layout.Input {
 			Kind:               "Driver",
 			Name:               "rook-ceph." + string(kind) + ".csi.ceph.com",
 			UID:                "u-1",
-			Controller:         ptr.To(true),
-			BlockOwnerDeletion: ptr.To(true),
+			Controller:         new(true),
+			BlockOwnerDeletion: new(true),
 		},
 		Spec:                 layout.Merge(spec, nil),
 		Images:               layout.Overlay(o.images),

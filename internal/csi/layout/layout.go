@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -106,12 +107,7 @@ func (d driver) livenessName() string {
 }
 
 func (d driver) is(kinds ...csiv1.DriverType) bool {
-	for _, k := range kinds {
-		if d.kind == k {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(kinds, d.kind)
 }
 
 // hasAddons reports whether csi-addons sidecars run. The NFS driver has nothing to offer to them.

@@ -18,7 +18,6 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
@@ -180,8 +179,8 @@ func TestMerge(t *testing.T) {
 		resources := requirements("1m", "1Mi")
 		resources.Limits[corev1.ResourceCPU] = *resource.NewQuantity(int64(n), resource.DecimalSI)
 		common := csiv1.PodCommonSpec{
-			ServiceAccountName: ptr.To(tag),
-			PriorityClassName:  ptr.To(tag),
+			ServiceAccountName: new(tag),
+			PriorityClassName:  new(tag),
 			Labels:             map[string]string{tag: tag},
 			Annotations:        map[string]string{tag: tag},
 			Affinity:           &corev1.Affinity{},
@@ -200,16 +199,16 @@ func TestMerge(t *testing.T) {
 					LogHostPath: tag,
 				},
 			},
-			ClusterName:        ptr.To(tag),
+			ClusterName:        new(tag),
 			GRpcTimeout:        n,
 			SnapshotPolicy:     csiv1.SnapshotPolicyType(tag),
-			GenerateOMapInfo:   ptr.To(n == 1),
-			EnableFencing:      ptr.To(n == 1),
+			GenerateOMapInfo:   new(n == 1),
+			EnableFencing:      new(n == 1),
 			FsGroupPolicy:      storagev1.FSGroupPolicy(tag),
 			Encryption:         &csiv1.EncryptionSpec{ConfigMapName: corev1.LocalObjectReference{Name: tag}},
-			AttachRequired:     ptr.To(n == 1),
+			AttachRequired:     new(n == 1),
 			Liveness:           &csiv1.LivenessSpec{MetricsPort: n},
-			DeployCsiAddons:    ptr.To(n == 1),
+			DeployCsiAddons:    new(n == 1),
 			LeaderElection:     &csiv1.LeaderElectionSpec{LeaseDuration: n, RenewDeadline: n, RetryPeriod: n},
 			CephFsClientType:   csiv1.CephFsClientType(tag),
 			KernelMountOptions: map[string]string{tag: tag},
@@ -219,13 +218,13 @@ func TestMerge(t *testing.T) {
 				UpdateStrategy:         &appsv1.DaemonSetUpdateStrategy{Type: appsv1.DaemonSetUpdateStrategyType(tag)},
 				Resources:              csiv1.NodePluginResourcesSpec{Registrar: resources, Liveness: resources, Addons: resources, LogRotator: resources, Plugin: resources},
 				KubeletDirPath:         tag,
-				EnableSeLinuxHostMount: ptr.To(n == 1),
+				EnableSeLinuxHostMount: new(n == 1),
 				Topology:               &csiv1.TopologySpec{DomainLabels: []string{tag}},
 			},
 			ControllerPlugin: &csiv1.ControllerPluginSpec{
 				PodCommonSpec:      common,
 				DeploymentStrategy: &appsv1.DeploymentStrategy{Type: appsv1.DeploymentStrategyType(tag)},
-				Replicas:           ptr.To(int32(n)),
+				Replicas:           new(int32(n)),
 				Resources: csiv1.ControllerPluginResourcesSpec{
 					Attacher:      resources,
 					Snapshotter:   resources,
@@ -237,8 +236,8 @@ func TestMerge(t *testing.T) {
 					LogRotator:    resources,
 					Plugin:        resources,
 				},
-				Privileged:  ptr.To(n == 1),
-				HostNetwork: ptr.To(n == 1),
+				Privileged:  new(n == 1),
+				HostNetwork: new(n == 1),
 			},
 		}
 	}
@@ -263,10 +262,10 @@ func TestMerge(t *testing.T) {
 	}
 
 	// An empty map and an explicit false are values, and not the same as unset.
-	overriding := csiv1.DriverSpec{KernelMountOptions: map[string]string{}, ControllerPlugin: &csiv1.ControllerPluginSpec{HostNetwork: ptr.To(false)}}
+	overriding := csiv1.DriverSpec{KernelMountOptions: map[string]string{}, ControllerPlugin: &csiv1.ControllerPluginSpec{HostNetwork: new(false)}}
 	merged := layout.Merge(overriding, &csiv1.DriverSpec{
 		KernelMountOptions: map[string]string{"a": ""},
-		ControllerPlugin:   &csiv1.ControllerPluginSpec{HostNetwork: ptr.To(true)},
+		ControllerPlugin:   &csiv1.ControllerPluginSpec{HostNetwork: new(true)},
 	})
 	if len(merged.KernelMountOptions) != 0 || *merged.ControllerPlugin.HostNetwork {
 		t.Error("the merged spec keeps a default, want an empty map and false to override it")
@@ -319,7 +318,7 @@ func TestRefused(t *testing.T) {
 			name: "name too long with addons",
 			edit: func(in *layout.Input) {
 				in.Name = long + ".rbd.csi.ceph.com"
-				in.Spec.DeployCsiAddons = ptr.To(true)
+				in.Spec.DeployCsiAddons = new(true)
 			},
 			wantField: "metadata.name",
 			wantText:  "leaves 41 with deployCsiAddons",
@@ -384,7 +383,7 @@ func TestRefused(t *testing.T) {
 // No ConfigMap may reach the privileged rotator.
 func TestRotatorIsConfiguredByArguments(t *testing.T) {
 	objects, err := layout.Build(input(csiv1.RBDDriver, option{spec: func(s *csiv1.DriverSpec) {
-		s.Log = &csiv1.LogSpec{Rotation: &csiv1.LogRotationSpec{Periodicity: "daily", MaxLogSize: ptr.To(resource.MustParse("1Mi"))}}
+		s.Log = &csiv1.LogSpec{Rotation: &csiv1.LogRotationSpec{Periodicity: "daily", MaxLogSize: new(resource.MustParse("1Mi"))}}
 	}}))
 	if err != nil {
 		t.Fatal(err)
@@ -438,7 +437,7 @@ func TestChanges(t *testing.T) {
 			restarts: true,
 		},
 		"mount /a of container c is set to hostPath /b": {edit: func(p *corev1.PodSpec) {
-			p.Volumes = []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/b/"}}}}
+			p.Volumes = []corev1.Volume{{Name: "v", HostPath: &corev1.HostPathVolumeSource{Path: "/b/"}}}
 			p.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "v", MountPath: "/a"}}
 		}},
 	} {
@@ -464,7 +463,7 @@ func TestNewerImagesGetNoRetiredFlags(t *testing.T) {
 	}
 	spec := func(s *csiv1.DriverSpec) {
 		s.DeployCsiAddons = new(true)
-		s.ControllerPlugin = &csiv1.ControllerPluginSpec{PodCommonSpec: csiv1.PodCommonSpec{ContainerExtraArgs: retiredFlags}}
+		s.ControllerPlugin = &csiv1.ControllerPluginSpec{ContainerExtraArgs: retiredFlags}
 	}
 
 	for name, tc := range map[string]struct {
@@ -524,7 +523,7 @@ func TestControllerLeavesALostNode(t *testing.T) {
 		return o.Deployment.Spec.Template
 	}
 	tolerating := func(list ...corev1.Toleration) csiv1.DriverSpec {
-		return csiv1.DriverSpec{ControllerPlugin: &csiv1.ControllerPluginSpec{PodCommonSpec: csiv1.PodCommonSpec{Tolerations: list}}}
+		return csiv1.DriverSpec{ControllerPlugin: &csiv1.ControllerPluginSpec{Tolerations: list}}
 	}
 	timed := func(e csiv1.LeaderElectionSpec) csiv1.DriverSpec { return csiv1.DriverSpec{LeaderElection: &e} }
 	fiveSeconds := corev1.Toleration{Key: corev1.TaintNodeUnreachable, Operator: "Exists", Effect: "NoExecute", TolerationSeconds: new(int64(5))}

@@ -4,7 +4,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/utils/ptr"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 )
@@ -45,14 +44,14 @@ func Merge(driver csiv1.DriverSpec, defaults *csiv1.DriverSpec) csiv1.DriverSpec
 		ClusterName:        first(own.ClusterName, shared.ClusterName),
 		GRpcTimeout:        nonZero(own.GRpcTimeout, shared.GRpcTimeout, defaultGRPCTimeout),
 		SnapshotPolicy:     nonZero(own.SnapshotPolicy, shared.SnapshotPolicy, csiv1.VolumeSnapshotPolicy),
-		GenerateOMapInfo:   first(own.GenerateOMapInfo, shared.GenerateOMapInfo, ptr.To(false)),
-		EnableFencing:      first(own.EnableFencing, shared.EnableFencing, ptr.To(false)),
+		GenerateOMapInfo:   first(own.GenerateOMapInfo, shared.GenerateOMapInfo, new(false)),
+		EnableFencing:      first(own.EnableFencing, shared.EnableFencing, new(false)),
 		FsGroupPolicy:      nonZero(own.FsGroupPolicy, shared.FsGroupPolicy, storagev1.FileFSGroupPolicy),
 		Encryption:         first(own.Encryption, shared.Encryption),
-		AttachRequired:     first(own.AttachRequired, shared.AttachRequired, ptr.To(true)),
+		AttachRequired:     first(own.AttachRequired, shared.AttachRequired, new(true)),
 		Liveness:           first(own.Liveness, shared.Liveness),
 		LeaderElection:     mergeElection(own.LeaderElection, shared.LeaderElection),
-		DeployCsiAddons:    first(own.DeployCsiAddons, shared.DeployCsiAddons, ptr.To(false)),
+		DeployCsiAddons:    first(own.DeployCsiAddons, shared.DeployCsiAddons, new(false)),
 		CephFsClientType:   nonZero(own.CephFsClientType, shared.CephFsClientType, csiv1.AutoDetectCephFsClient),
 		KernelMountOptions: nonNil(own.KernelMountOptions, shared.KernelMountOptions),
 		FuseMountOptions:   nonNil(own.FuseMountOptions, shared.FuseMountOptions),
@@ -106,7 +105,7 @@ func mergeNode(own, shared *csiv1.NodePluginSpec) *csiv1.NodePluginSpec {
 		PodCommonSpec:          mergePod(own.PodCommonSpec, shared.PodCommonSpec),
 		UpdateStrategy:         first(own.UpdateStrategy, shared.UpdateStrategy),
 		KubeletDirPath:         nonZero(own.KubeletDirPath, shared.KubeletDirPath, defaultKubeletDir),
-		EnableSeLinuxHostMount: first(own.EnableSeLinuxHostMount, shared.EnableSeLinuxHostMount, ptr.To(false)),
+		EnableSeLinuxHostMount: first(own.EnableSeLinuxHostMount, shared.EnableSeLinuxHostMount, new(false)),
 		Topology:               first(own.Topology, shared.Topology),
 		Resources: csiv1.NodePluginResourcesSpec{
 			Registrar:  first(own.Resources.Registrar, shared.Resources.Registrar),
@@ -126,7 +125,7 @@ func mergeController(own, shared *csiv1.ControllerPluginSpec) *csiv1.ControllerP
 		DeploymentStrategy: first(own.DeploymentStrategy, shared.DeploymentStrategy),
 		Replicas:           first(own.Replicas, shared.Replicas),
 		Privileged:         first(own.Privileged, shared.Privileged),
-		HostNetwork:        first(own.HostNetwork, shared.HostNetwork, ptr.To(false)),
+		HostNetwork:        first(own.HostNetwork, shared.HostNetwork, new(false)),
 		Resources: csiv1.ControllerPluginResourcesSpec{
 			Attacher:      first(own.Resources.Attacher, shared.Resources.Attacher),
 			Snapshotter:   first(own.Resources.Snapshotter, shared.Resources.Snapshotter),

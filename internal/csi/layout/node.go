@@ -39,7 +39,7 @@ func (d driver) updateStrategy() appsv1.DaemonSetUpdateStrategy {
 	}
 	return appsv1.DaemonSetUpdateStrategy{
 		Type:          appsv1.RollingUpdateDaemonSetStrategyType,
-		RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: ptr.To(intstr.FromInt32(1))},
+		RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromInt32(1))},
 	}
 }
 
@@ -146,7 +146,7 @@ func (d driver) nodePlugin(mounts []corev1.VolumeMount) corev1.Container {
 		Env:       []corev1.EnvVar{fieldEnv("POD_IP", "status.podIP"), fieldEnv("NODE_ID", "spec.nodeName"), fieldEnv("POD_NAMESPACE", "metadata.namespace")},
 		Resources: resources(plugin.Resources.Plugin),
 		SecurityContext: &corev1.SecurityContext{
-			Privileged: ptr.To(true), AllowPrivilegeEscalation: ptr.To(true),
+			Privileged: new(true), AllowPrivilegeEscalation: new(true),
 			Capabilities: &corev1.Capabilities{Add: []corev1.Capability{"SYS_ADMIN"}, Drop: []corev1.Capability{"ALL"}},
 		},
 		VolumeMounts: mounts,

@@ -113,12 +113,12 @@ func (d driver) csiDriver() (*storagev1.CSIDriver, error) {
 		return nil, fmt.Errorf("encoding the owner of CSIDriver %s: %w", d.Name, err)
 	}
 	return &storagev1.CSIDriver{
-		ObjectMeta: metav1.ObjectMeta{Name: d.Name, Annotations: map[string]string{OwnerRefAnnotation: string(owner)}},
+		Name: d.Name, Annotations: map[string]string{OwnerRefAnnotation: string(owner)},
 		Spec: storagev1.CSIDriverSpec{
-			PodInfoOnMount: ptr.To(true),
-			AttachRequired: ptr.To(*d.Spec.AttachRequired),
-			FSGroupPolicy:  ptr.To(d.Spec.FsGroupPolicy),
-			SELinuxMount:   ptr.To(true),
+			PodInfoOnMount: new(true),
+			AttachRequired: new(*d.Spec.AttachRequired),
+			FSGroupPolicy:  new(d.Spec.FsGroupPolicy),
+			SELinuxMount:   new(true),
 		},
 	}, nil
 }
@@ -145,7 +145,7 @@ func fromAddons() []networkingv1.NetworkPolicyPeer {
 }
 
 func tcp(port int) []networkingv1.NetworkPolicyPort {
-	return []networkingv1.NetworkPolicyPort{{Protocol: ptr.To(corev1.ProtocolTCP), Port: ptr.To(intstr.FromInt(port))}}
+	return []networkingv1.NetworkPolicyPort{{Protocol: ptr.To(corev1.ProtocolTCP), Port: new(intstr.FromInt(port))}}
 }
 
 // policy builds a NetworkPolicy that allows the given ingress. It has no egress rule, which would override a namespace's

@@ -115,11 +115,11 @@ func (d driver) kms() ([]corev1.Volume, []corev1.VolumeMount) {
 
 // oidcToken returns the volume with the token that authenticates the driver to a KMS.
 func oidcToken() corev1.Volume {
-	return corev1.Volume{Name: "oidc-token", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{
+	return corev1.Volume{Name: "oidc-token", Projected: &corev1.ProjectedVolumeSource{
 		Sources: []corev1.VolumeProjection{{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{
 			Path: "oidc-token", Audience: "ceph-csi-kms", ExpirationSeconds: ptr.To[int64](3600),
 		}}},
-	}}}
+	}}
 }
 
 // hostVolumes are the parts of the host that every driver works with.
@@ -134,13 +134,13 @@ func hostPath(name, path string, kind corev1.HostPathType) corev1.Volume {
 	if kind != "" {
 		h.Type = &kind
 	}
-	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: h}}
+	return corev1.Volume{Name: name, HostPath: h}
 }
 
 func configMap(name, object string) corev1.Volume {
-	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
-		LocalObjectReference: corev1.LocalObjectReference{Name: object},
-	}}}
+	return corev1.Volume{Name: name, ConfigMap: &corev1.ConfigMapVolumeSource{
+		Name: object,
+	}}
 }
 
 func clusterConfigVolume() corev1.Volume {
@@ -148,7 +148,7 @@ func clusterConfigVolume() corev1.Volume {
 }
 
 func memoryVolume(name string) corev1.Volume {
-	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}}
+	return corev1.Volume{Name: name, EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}
 }
 
 func mount(name, path string) corev1.VolumeMount {
@@ -169,14 +169,14 @@ func fieldEnv(name, path string) corev1.EnvVar {
 
 // privileged is the security context of containers that work on the host.
 func privileged() *corev1.SecurityContext {
-	return &corev1.SecurityContext{Privileged: ptr.To(true), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}}
+	return &corev1.SecurityContext{Privileged: new(true), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}}
 }
 
 // confined returns the security context for unprivileged containers.
 func confined() *corev1.SecurityContext {
 	return &corev1.SecurityContext{
-		RunAsNonRoot: ptr.To(true), RunAsUser: ptr.To[int64](65532), ReadOnlyRootFilesystem: ptr.To(true),
-		AllowPrivilegeEscalation: ptr.To(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+		RunAsNonRoot: new(true), RunAsUser: ptr.To[int64](65532), ReadOnlyRootFilesystem: new(true),
+		AllowPrivilegeEscalation: new(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 		SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 	}
 }

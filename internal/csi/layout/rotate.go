@@ -90,7 +90,7 @@ func (d driver) rotateVolumes(workload string) []corev1.Volume {
 		hostPath("logs-dir", d.Spec.Log.Rotation.LogHostPath+"/"+workload, corev1.HostPathDirectoryOrCreate),
 	}
 	if d.OperatorImage != "" {
-		vols = append(vols, corev1.Volume{Name: "castellan-bin", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+		vols = append(vols, corev1.Volume{Name: "castellan-bin", EmptyDir: &corev1.EmptyDirVolumeSource{}})
 	}
 	return vols
 }

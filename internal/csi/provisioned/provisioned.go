@@ -233,7 +233,7 @@ func (l *lister) readImage(ctx context.Context, poolID int, image images.Image) 
 	}
 
 	volume := &Volume{
-		Place: Place{Pool: image.Pool, RadosNamespace: image.Namespace}, Volume: entry, Name: image.Name, PlaceID: int64(poolID),
+		Pool: image.Pool, RadosNamespace: image.Namespace, Volume: entry, Name: image.Name, PlaceID: int64(poolID),
 		Size: details.Size, DataPool: details.DataPool, Content: details.Content,
 		Used: details.Used, Created: details.Created, Written: details.Written,
 	}
@@ -313,7 +313,7 @@ func (l *lister) readSubvolume(ctx context.Context, filesystem fs.Filesystem, gr
 	}
 
 	volume := &Volume{
-		Place: Place{Filesystem: group.FS, Group: group.Name}, Volume: entry, Name: name, PlaceID: int64(filesystem.ID),
+		Filesystem: group.FS, Group: group.Name, Volume: entry, Name: name, PlaceID: int64(filesystem.ID),
 		Size: uint64(max(info.Quota, 0)), DataPool: info.DataPool, Path: info.Path, Used: info.Used,
 	}
 	volume.Created, _ = time.Parse(time.DateTime, info.Created) // it stays unknown otherwise

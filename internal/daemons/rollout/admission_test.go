@@ -62,14 +62,14 @@ func installWebhook(w *world) *mirrorWebhook {
 	srv := httptest.NewTLSServer(hook)
 	w.t.Cleanup(srv.Close)
 	must(w.t, w.api.Create(w.t.Context(), &registration.MutatingWebhookConfiguration{
-		ObjectMeta: metav1.ObjectMeta{Name: w.Cluster.Namespace},
+		Name: w.Cluster.Namespace,
 		Webhooks: []registration.MutatingWebhook{{
 			Name: "mirror.example.com", SideEffects: ptr.To(registration.SideEffectClassNone), AdmissionReviewVersions: []string{"v1"},
 			NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"kubernetes.io/metadata.name": w.Cluster.Namespace}},
 			ClientConfig:      registration.WebhookClientConfig{URL: &srv.URL, CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw})},
 			Rules: []registration.RuleWithOperations{{
 				Operations: []registration.OperationType{registration.Create, registration.Update},
-				Rule:       registration.Rule{APIGroups: []string{"apps"}, APIVersions: []string{"v1"}, Resources: []string{"deployments"}},
+				APIGroups:  []string{"apps"}, APIVersions: []string{"v1"}, Resources: []string{"deployments"},
 			}},
 		}},
 	}))

@@ -9,7 +9,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -47,7 +46,7 @@ func TestOnlyChangedDaemonsAreRendered(t *testing.T) {
 			daemons = append(daemons, fmt.Sprintf("%c%d", 'a'+i/2, i%2))
 		}
 		controller := &rendering{w: newWorld(t, names.OSD, strings.Join(daemons, " "))}
-		primary := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "primary"}}
+		primary := &corev1.ConfigMap{Namespace: "ns", Name: "primary"}
 		must(t, controller.w.api.Create(t.Context(), primary))
 		options := kit.Options{Name: "test", Report: kit.Report{None: true}}
 		reconciler := kit.NewReconciler(kit.Controller[*corev1.ConfigMap, State](controller), kit.Env{Client: controller.w.api}, options)
@@ -89,7 +88,7 @@ func TestOnlyChangedDaemonsAreRendered(t *testing.T) {
 func TestForecastBatches(t *testing.T) {
 	s := State{limit: 2}
 	for name := range strings.FieldsSeq("a0 b0 a1 a2 b1 a3 c0 a4") {
-		s.members = append(s.members, &member{Daemon: Daemon{Name: name}, domain: name[:1], ready: name != "a2"})
+		s.members = append(s.members, &member{Name: name, domain: name[:1], ready: name != "a2"})
 	}
 	var got []string
 	for _, batch := range s.allBatches(s.members) {

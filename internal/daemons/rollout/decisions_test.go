@@ -30,7 +30,7 @@ import (
 
 // daemonOf returns a factory for a daemon that is up to date and runs, on the image v1. Each call of it returns a new copy.
 func daemonOf(t *testing.T, name string) func() Daemon {
-	w := &world{Group: Group{Type: names.OSD, Cluster: &cephv1.CephCluster{}}, customize: func(*appsv1.Deployment) {}}
+	w := &world{Type: names.OSD, Cluster: &cephv1.CephCluster{}, customize: func(*appsv1.Deployment) {}}
 	w.setImage("v1")
 	desired := w.desired(name)
 	live := target(Daemon{Desired: desired}, "")
@@ -94,7 +94,7 @@ func TestPlanDecisions(t *testing.T) {
 	template := func(d Daemon) string { return (&member{Daemon: d}).templateHash() }
 	decisiontest.Run(t, "testdata/plan.txt", decisiontest.Table[facts]{
 		New: func() *facts {
-			f := &facts{State: State{kind: names.OSD, now: decisiontest.Now, limit: 2}}
+			f := &facts{kind: names.OSD, now: decisiontest.Now, limit: 2}
 			for _, d := range []Daemon{a(), b(), c()} {
 				f.members = append(f.members, &member{Daemon: d, managed: true, ready: true, up: true, domain: d.Name})
 			}
@@ -163,7 +163,7 @@ func TestObserveDecisions(t *testing.T) {
 	}
 	a, b := daemonOf(t, "a"), daemonOf(t, "b")
 	decisiontest.Run(t, "testdata/observe.txt", decisiontest.Table[facts]{
-		New: func() *facts { return &facts{Group: Group{Daemons: []Daemon{a(), b()}}} },
+		New: func() *facts { return &facts{Daemons: []Daemon{a(), b()}} },
 		Names: map[string]any{
 			"asRecipe": func(d *Daemon) { d.Recipe, d.Desired = &Recipe{Build: d.Desired.DeepCopy}, nil },
 			// afterAllDryRuns puts so many relabeled daemons first that they use up the dry runs of the reconcile.
@@ -237,7 +237,7 @@ func TestAdoptionDecisions(t *testing.T) {
 	}
 	a := daemonOf(t, "a")
 	decisiontest.Run(t, "testdata/adoption.txt", decisiontest.Table[facts]{
-		New:   func() *facts { return &facts{member: member{Daemon: a()}} },
+		New:   func() *facts { return &facts{Daemon: a()} },
 		Names: map[string]any{"onNodeImageV1": func(f *facts) { f.Live = target(a(), "v1") }},
 		Decide: func(f *facts) string {
 			if want := f.Desired; f.Ask == "KeepPods" {

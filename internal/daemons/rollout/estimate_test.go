@@ -24,7 +24,7 @@ type startedIn struct {
 
 func (s startedIn) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
 	for _, n := range s.seconds {
-		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.Unix(1000, 0)}}
+		p := corev1.Pod{CreationTimestamp: metav1.Unix(1000, 0)}
 		p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Unix(1000+n, 0)}}
 		list.(*corev1.PodList).Items = append(list.(*corev1.PodList).Items, p)
 	}
@@ -38,16 +38,15 @@ func largeGroup(began ...int64) (s State, all []*appsv1.Deployment) {
 	for i := range 3000 {
 		host := fmt.Sprint(i / 3)
 		step := i/3 + min(i, 1) // the canary has step 0 to itself
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
-			Labels: map[string]string{"app": names.OSD.App(), osdHostLabel: host}, Annotations: map[string]string{names.ImageAnnotation: "old"},
-		}}
+		d := &appsv1.Deployment{
+			Labels: map[string]string{"app": names.OSD.App(), osdHostLabel: host}, Annotations: map[string]string{names.ImageAnnotation: "old"}}
 		done := step < len(began)
 		if done {
 			d.Labels[names.RolloutStepLabel] = fmt.Sprint(step + 1)
 			d.Annotations[names.ImageAnnotation] = "new"
 			d.Annotations[names.RolloutStoppedAnnotation] = time.Unix(began[step], 0).Format(time.RFC3339)
 		}
-		m := &member{Daemon: Daemon{Name: fmt.Sprint(i), Live: d}, managed: true, ready: true, up: true, domain: host, outdated: !done, stoppedByRollout: done}
+		m := &member{Name: fmt.Sprint(i), Live: d, managed: true, ready: true, up: true, domain: host, outdated: !done, stoppedByRollout: done}
 		s.members = append(s.members, m)
 		all = append(all, d)
 	}

@@ -5,7 +5,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/names"
@@ -18,7 +17,7 @@ func failedCanary(t *testing.T) (*world, *corev1.ConfigMap) {
 	w.MayStop = nil
 	w.setImage("bad")
 	w.expect("a", ReasonNotRecovered)
-	return w, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: w.FailureRecord}}
+	return w, &corev1.ConfigMap{Namespace: "ns", Name: w.FailureRecord}
 }
 
 // The failed canary's Deployment no longer shows the failure. The record must still hold the bad template back, and only that one.

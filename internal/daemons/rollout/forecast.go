@@ -40,7 +40,7 @@ func (s State) forecast(ctx context.Context, group Group) error {
 		return nil
 	}
 
-	result := Forecast{Stage: Stage{Type: group.Type}, Deployments: map[string]bool{}}
+	result := Forecast{Type: group.Type, Deployments: map[string]bool{}}
 	for _, m := range s.where(func(m *member) bool { return m.Live != nil }) {
 		result.Deployments[m.Live.Name] = m.applyInPlace || m.unchecked || m.rescale
 	}

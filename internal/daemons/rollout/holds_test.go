@@ -84,7 +84,7 @@ func TestCrashLoopingCanaryIsNotBack(t *testing.T) {
 
 func TestDaemonOnACordonedNodeKeepsRunning(t *testing.T) {
 	w := newWorld(t, names.Mon, "a b c")
-	cordoned := []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{corev1.LabelHostname: "a"}}, Spec: corev1.NodeSpec{Unschedulable: true}}}
+	cordoned := []corev1.Node{{Labels: map[string]string{corev1.LabelHostname: "a"}, Spec: corev1.NodeSpec{Unschedulable: true}}}
 	w.nodes = cordoned
 	w.setImage("v2")
 	w.expect("b c", "node a is cordoned")
@@ -104,9 +104,9 @@ func TestDaemonOnACordonedNodeKeepsRunning(t *testing.T) {
 func TestUnpinnedDaemonOnACordonedNode(t *testing.T) {
 	node := func(name string, spec corev1.NodeSpec) corev1.Node {
 		return corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}},
-			Spec:       spec,
-			Status:     corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
+			Name: name, Labels: map[string]string{corev1.LabelHostname: name},
+			Spec:   spec,
+			Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
 		}
 	}
 	tainted := func(key string) corev1.NodeSpec {

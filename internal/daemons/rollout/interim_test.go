@@ -6,7 +6,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/scheme"
 
@@ -22,11 +21,10 @@ import (
 func TestImageOfAMissingOSDDuringAnUpgrade(t *testing.T) {
 	const oldRelease, newRelease = "18.2.7-0", "20.2.4-0"
 	deployed := func(kind names.DaemonType, image, version string) *appsv1.Deployment {
-		return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
+		return &appsv1.Deployment{
 			Namespace: "ns", Name: string(kind),
 			Labels:      map[string]string{"app": kind.App(), names.CephVersionLabel: version},
-			Annotations: map[string]string{names.ImageAnnotation: image},
-		}}
+			Annotations: map[string]string{names.ImageAnnotation: image}}
 	}
 
 	for name, c := range map[string]struct {
@@ -56,7 +54,7 @@ func TestImageOfAMissingOSDDuringAnUpgrade(t *testing.T) {
 			}
 
 			missing := &member{managed: true}
-			other := &member{Daemon: Daemon{Live: deployed(names.OSD, "old", oldRelease)}, managed: true, up: true}
+			other := &member{Live: deployed(names.OSD, "old", oldRelease), managed: true, up: true}
 			s := &State{kind: names.OSD, image: "new", members: []*member{missing, other}}
 			s.version, _ = release.ParseLabel(newRelease)
 			s.create = &kit.Wait{Reason: ReasonOrder}
@@ -64,7 +62,7 @@ func TestImageOfAMissingOSDDuringAnUpgrade(t *testing.T) {
 				c.change(s)
 			}
 
-			cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
+			cluster := &cephv1.CephCluster{Namespace: "ns"}
 			if err := s.observeInterimImages(t.Context(), Group{Cluster: cluster, Cache: store.Client()}); (err != nil) != c.readFails {
 				t.Errorf("the error is %v, want one: %t", err, c.readFails)
 			}

@@ -12,7 +12,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -305,7 +304,7 @@ func TestRolloutGoesOnIfOneDrainTakesAllUpdatedOSDs(t *testing.T) {
 			w.expect("", ReasonNotRecovered)
 			continue
 		}
-		w.nodes = []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{corev1.LabelHostname: "a"}}, Spec: corev1.NodeSpec{Unschedulable: true}}}
+		w.nodes = []corev1.Node{{Labels: map[string]string{corev1.LabelHostname: "a"}, Spec: corev1.NodeSpec{Unschedulable: true}}}
 		w.expect("b0", "")
 	}
 }
@@ -584,7 +583,7 @@ func TestGatewayKeepsNoImageThatCorruptsData(t *testing.T) {
 		live := &appsv1.Deployment{}
 		live.Labels = map[string]string{names.CephVersionLabel: version}
 		live.Spec.Template.Spec.Containers = []corev1.Container{{Name: "rgw", Image: "own"}}
-		gateway := &member{Daemon: Daemon{Live: live}, newImage: true, newerCeph: true}
+		gateway := &member{Live: live, newImage: true, newerCeph: true}
 
 		(&State{kind: names.RGW}).keepOwnImageIfSafe(gateway)
 		if kept := !gateway.newImage; kept != want {

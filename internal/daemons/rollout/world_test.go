@@ -84,7 +84,7 @@ func worldOn(t *testing.T, api client.Client, ns string, kind names.DaemonType, 
 		off: map[string]bool{}, dead: map[string]bool{}, starting: map[string]bool{}, refused: map[string]bool{},
 		failedAt: map[string]time.Time{},
 	}
-	w.Group = Group{Type: kind, Cluster: &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: ns}}, Cache: modelCache{api, w}, Live: api, Limit: 20}
+	w.Group = Group{Type: kind, Cluster: &cephv1.CephCluster{Namespace: ns}, Cache: modelCache{api, w}, Live: api, Limit: 20}
 	w.Domains = func(context.Context) (map[string]string, error) {
 		out := map[string]string{}
 		for _, n := range w.names {
@@ -125,7 +125,7 @@ func (w *world) setImage(image string) {
 // desired builds the Deployment of a daemon, pinned to its host.
 func (w *world) desired(name string) *appsv1.Deployment {
 	v := w.Cluster.Status.CephVersion
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: w.Cluster.Namespace, Name: name, Labels: map[string]string{"app": "rook-ceph-" + string(w.Type), names.CephVersionLabel: v.Version}}}
+	d := &appsv1.Deployment{Namespace: w.Cluster.Namespace, Name: name, Labels: map[string]string{"app": "rook-ceph-" + string(w.Type), names.CephVersionLabel: v.Version}}
 	d.Spec.Replicas = ptr.To[int32](1)
 	d.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"name": name}}
 	d.Spec.Template.Labels = map[string]string{"name": name}

@@ -250,7 +250,7 @@ func (s Status) Plan(want *batchv1.Job, now time.Time) (p kit.Plan) {
 // Ref returns an object for Plan.Delete that matches the Job by name and UID. It has no resourceVersion, so the Job is
 // deleted whatever it is doing.
 func Ref(j *batchv1.Job) *batchv1.Job {
-	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, Name: j.Name, UID: j.UID}}
+	return &batchv1.Job{Namespace: j.Namespace, Name: j.Name, UID: j.UID}
 }
 
 // Output returns the termination message of a pod's last container that succeeded with one, or "".

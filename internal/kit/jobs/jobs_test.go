@@ -14,7 +14,7 @@ var now = time.Unix(1790000000, 0)
 
 // job returns the Job "j" that ended with the condition end some time ago. With an empty end, it has not finished.
 func job(end batchv1.JobConditionType, ago time.Duration) *batchv1.Job {
-	j := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "j", UID: "uid", ResourceVersion: "7"}}
+	j := &batchv1.Job{Name: "j", UID: "uid", ResourceVersion: "7"}
 	if end != "" {
 		j.Status.Conditions = []batchv1.JobCondition{{Type: end, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(now.Add(-ago))}}
 	}
@@ -24,8 +24,8 @@ func job(end batchv1.JobConditionType, ago time.Duration) *batchv1.Job {
 // pod returns a pod of the Job "j" with one container.
 func pod(phase corev1.PodPhase, state corev1.ContainerState) corev1.Pod {
 	return corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "p", OwnerReferences: []metav1.OwnerReference{{Kind: "Job", Name: "j", UID: "uid"}}},
-		Status:     corev1.PodStatus{Phase: phase, ContainerStatuses: []corev1.ContainerStatus{{State: state}}},
+		Name: "p", OwnerReferences: []metav1.OwnerReference{{Kind: "Job", Name: "j", UID: "uid"}},
+		Status: corev1.PodStatus{Phase: phase, ContainerStatuses: []corev1.ContainerStatus{{State: state}}},
 	}
 }
 

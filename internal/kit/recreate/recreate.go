@@ -21,7 +21,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -94,10 +93,9 @@ func (o Objects) begin(ctx context.Context, obj kit.Object) (kit.Action, error) 
 	if err != nil {
 		return nil, err
 	}
-	saved := &corev1.Secret{Type: names.CopySecretType, Data: map[string][]byte{copyDataKey: data}, ObjectMeta: metav1.ObjectMeta{
+	saved := &corev1.Secret{Type: names.CopySecretType, Data: map[string][]byte{copyDataKey: data},
 		Namespace: o.Namespace, Name: "castellan-copy-" + string(live.GetUID()), Finalizers: []string{names.DisasterProtectionFinalizer},
-		Labels: map[string]string{names.OwnedLabel: "true", names.RecreatingLabel: o.Controller},
-	}}
+		Labels: map[string]string{names.OwnedLabel: "true", names.RecreatingLabel: o.Controller}}
 
 	// A terminating namespace, a quota or a policy would refuse the new object once the old one is gone. While the
 	// old one exists, a dry run that passes them all fails with AlreadyExists.
@@ -230,6 +228,6 @@ func finish(original *unstructured.Unstructured, saved *corev1.Secret) kit.Actio
 	managers.Unconditional = true
 	release.Unconditional = true
 
-	remove := kit.Delete{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: saved.Namespace, Name: saved.Name, UID: saved.UID}}}
+	remove := kit.Delete{Object: &corev1.Secret{Namespace: saved.Namespace, Name: saved.Name, UID: saved.UID}}
 	return kit.Sequence{What: "deleting " + kit.Name(saved), Steps: []kit.Action{managers, release, remove}}
 }

@@ -49,7 +49,7 @@ func deleted(t *testing.T, change func(*corev1.ConfigMap)) fixture {
 func unchanged(*corev1.ConfigMap) {}
 
 func precious(value string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "precious"}, Data: map[string]string{"k": value}}
+	return &corev1.ConfigMap{Namespace: "ns", Name: "precious", Data: map[string]string{"k": value}}
 }
 
 func (f fixture) get() *corev1.ConfigMap {
@@ -182,8 +182,8 @@ func TestNotRecreated(t *testing.T) {
 func TestOpaqueSecretIsNoCopy(t *testing.T) {
 	forge := func(f fixture, name string) {
 		f.check(f.client.Create(t.Context(), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, Labels: map[string]string{names.RecreatingLabel: "test"}},
-			Type:       corev1.SecretTypeOpaque,
+			Namespace: "ns", Name: name, Labels: map[string]string{names.RecreatingLabel: "test"},
+			Type: corev1.SecretTypeOpaque,
 			Data: map[string][]byte{copyDataKey: []byte(
 				`{"apiVersion":"v1","kind":"Secret","type":"kubernetes.io/service-account-token","metadata":{"namespace":"ns","name":"token"}}`)},
 		}))

@@ -4,12 +4,11 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
 func TestEditOutlastsABurstOfWrites(t *testing.T) {
-	obj := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "busy"}}
+	obj := &corev1.ConfigMap{Name: "busy"}
 	c := fake.NewClientBuilder().WithObjects(obj).Build()
 
 	const burst = 10

@@ -107,7 +107,7 @@ func TestPod(t *testing.T) {
 		},
 	} {
 		labels := map[string]string{"app": "rook-ceph-" + c.app, "ceph_daemon_type": c.app}
-		got := Pod(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: labels}, Status: c.status})
+		got := Pod(&corev1.Pod{Name: "p", Labels: labels, Status: c.status})
 		if !regexp.MustCompile(c.want).MatchString(got) {
 			t.Errorf("%s: the diagnosis is %q, want it to match %s", c.app, got, c.want)
 		}
@@ -134,9 +134,9 @@ F0101 11:17:02.118301    4711 driver.go:171] modprobe of kernel module "rbd" fai
 			driver := ended(255, "Error", c.log).ContainerStatuses[0]
 			driver.Name = "csi-rbdplugin"
 			pod := &corev1.Pod{
-				ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: map[string]string{"app": "rbd.csi.ceph.com-" + c.app}},
-				Spec:       corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: driver.Name}, {Name: sidecar.Name}}},
-				Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{sidecar, driver}},
+				Name: "p", Labels: map[string]string{"app": "rbd.csi.ceph.com-" + c.app},
+				Spec:   corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: driver.Name}, {Name: sidecar.Name}}},
+				Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{sidecar, driver}},
 			}
 
 			if got := Pod(pod); !regexp.MustCompile(c.want).MatchString(got) {
@@ -205,7 +205,7 @@ func TestHostPort(t *testing.T) {
 		{app: "mgr", status: portsTaken, want: `spec.dashboard.port`},
 		{app: "mgr", status: cordoned, want: `remedy: uncordon the cordoned nodes.*, or stop the pod`},
 	} {
-		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: map[string]string{"app": "rook-ceph-" + c.app}}, Status: c.status}
+		p := &corev1.Pod{Name: "p", Labels: map[string]string{"app": "rook-ceph-" + c.app}, Status: c.status}
 		p.Spec = corev1.PodSpec{NodeName: "n1", HostNetwork: true, Containers: []corev1.Container{{Name: "c", Ports: []corev1.ContainerPort{{ContainerPort: 2049}}}}}
 		p.Status.HostIP = "10.0.0.1"
 		cached.Strip(p) // the diagnosis must work with what the cache keeps of a pod

@@ -171,7 +171,7 @@ func TestExits(t *testing.T) {
 		case "driver":
 			p.Labels = map[string]string{"app": "rbd.csi.ceph.com-nodeplugin"}
 		case "application":
-			p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}}}
+			p.Spec.Volumes = []corev1.Volume{{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}}
 		default:
 			p.Labels = map[string]string{"app": "rook-ceph-" + program, "ceph_daemon_type": program, "ceph_daemon_id": "ID"}
 		}
@@ -228,7 +228,7 @@ func TestParameters(t *testing.T) {
 	} {
 		for change, want := range changes {
 			all := parameters{}
-			for _, setting := range strings.Fields(valid + " " + change) {
+			for setting := range strings.FieldsSeq(valid + " " + change) {
 				name, value, isSet := strings.Cut(setting, "=")
 				all[name] = value
 				if !isSet {

@@ -209,10 +209,10 @@ func (m Mon) tiedToNode() bool { return m.Claim == nil || m.HostNetwork }
 // joinedListVolume projects only the joined list from the endpoints ConfigMap. It is optional: the
 // key is absent during bootstrap and in another operator's ConfigMap.
 func joinedListVolume() corev1.Volume {
-	return corev1.Volume{Name: joinedVolume, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
-		LocalObjectReference: corev1.LocalObjectReference{Name: endpoints.ConfigMap}, Optional: ptr.To(true), DefaultMode: ptr.To[int32](0o444),
+	return corev1.Volume{Name: joinedVolume, ConfigMap: &corev1.ConfigMapVolumeSource{
+		Name: endpoints.ConfigMap, Optional: new(true), DefaultMode: ptr.To[int32](0o444),
 		Items: []corev1.KeyToPath{{Key: endpoints.JoinedKey, Path: joinedFile}},
-	}}}
+	}}
 }
 
 // initStoreCommand returns the command that creates a store for a mon that has never had one.
@@ -348,7 +348,7 @@ func Canary(cluster podspec.Cluster, mon Mon, user podspec.User) *corev1.Pod {
 	cluster.HostNetwork = mon.HostNetwork
 	pod := corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever, HostNetwork: mon.HostNetwork,
-		ActiveDeadlineSeconds:         ptr.To(int64((30 * time.Minute).Seconds())),
+		ActiveDeadlineSeconds:         new(int64((30 * time.Minute).Seconds())),
 		TerminationGracePeriodSeconds: ptr.To[int64](0),
 		Containers: []corev1.Container{{
 			Name: "mon", Image: cluster.NodeImage, ImagePullPolicy: cluster.OwnPullPolicy, Command: []string{"castellan-node", "pause"},
@@ -356,9 +356,9 @@ func Canary(cluster podspec.Cluster, mon Mon, user podspec.User) *corev1.Pod {
 			// The kubelet only waits for volumes that a container mounts.
 			VolumeMounts: []corev1.VolumeMount{{Name: "never-there", MountPath: "/never-there"}},
 		}},
-		Volumes: []corev1.Volume{{Name: "never-there", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
-			LocalObjectReference: corev1.LocalObjectReference{Name: NonexistentConfigMap},
-		}}}},
+		Volumes: []corev1.Volume{{Name: "never-there", ConfigMap: &corev1.ConfigMapVolumeSource{
+			Name: NonexistentConfigMap,
+		}}},
 	}
 
 	// This canary has to run, because its Service is exported only once it has a ready pod.
@@ -381,15 +381,13 @@ func Canary(cluster podspec.Cluster, mon Mon, user podspec.User) *corev1.Pod {
 
 	template := podspec.Template(labels, pod, user)
 	return &corev1.Pod{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name:            CanaryName(mon.ID),
-			Namespace:       cluster.Namespace,
-			Labels:          template.Labels,
-			Annotations:     template.Annotations,
-			OwnerReferences: []metav1.OwnerReference{cluster.Owner},
-		},
-		Spec: template.Spec,
+		APIVersion: "v1", Kind: "Pod",
+		Name:            CanaryName(mon.ID),
+		Namespace:       cluster.Namespace,
+		Labels:          template.Labels,
+		Annotations:     template.Annotations,
+		OwnerReferences: []metav1.OwnerReference{cluster.Owner},
+		Spec:            template.Spec,
 	}
 }
 
@@ -446,8 +444,8 @@ func Service(cluster podspec.Cluster, id string, v2only bool, families []corev1.
 
 	daemon := Daemon(cluster, Mon{ID: id})
 	return &corev1.Service{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
-		ObjectMeta: metav1.ObjectMeta{Name: daemon.Name, Namespace: cluster.Namespace, Labels: podspec.Labels(cluster, daemon)},
+		APIVersion: "v1", Kind: "Service",
+		Name: daemon.Name, Namespace: cluster.Namespace, Labels: podspec.Labels(cluster, daemon),
 		Spec: corev1.ServiceSpec{
 			Selector:                 map[string]string{"app": App, "mon": id, names.ClusterLabel: cluster.Namespace},
 			Ports:                    ports,
@@ -495,17 +493,17 @@ func EndpointObjects(cluster podspec.Cluster, list endpoints.List, csi string) (
 	}
 
 	cm := &corev1.ConfigMap{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: metav1.ObjectMeta{Name: endpoints.ConfigMap, Namespace: cluster.Namespace, Finalizers: []string{names.DisasterProtectionFinalizer}},
-		Data:       data,
+		APIVersion: "v1", Kind: "ConfigMap",
+		Name: endpoints.ConfigMap, Namespace: cluster.Namespace, Finalizers: []string{names.DisasterProtectionFinalizer},
+		Data: data,
 	}
 	cm.Annotations = maps.Clone(cluster.Metadata)
 
 	secret := &corev1.Secret{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Name: endpoints.Secret, Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner}},
-		Type:       identity.SecretType,
-		Data:       map[string][]byte{"mon_host": []byte(list.MonHost()), "mon_initial_members": []byte(list.Members())},
+		APIVersion: "v1", Kind: "Secret",
+		Name: endpoints.Secret, Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner},
+		Type: identity.SecretType,
+		Data: map[string][]byte{"mon_host": []byte(list.MonHost()), "mon_initial_members": []byte(list.Members())},
 	}
 	return cm, secret, nil
 }
@@ -520,13 +518,13 @@ func Slices(cluster podspec.Cluster, list endpoints.List) []*discoveryv1.Endpoin
 			family = discoveryv1.AddressTypeIPv6
 		}
 		byFamily[family] = append(byFamily[family], discoveryv1.Endpoint{
-			Addresses: []string{mon.Addr.Addr().String()}, Conditions: discoveryv1.EndpointConditions{Ready: ptr.To(!mon.OutOfQuorum)},
+			Addresses: []string{mon.Addr.Addr().String()}, Conditions: discoveryv1.EndpointConditions{Ready: new(!mon.OutOfQuorum)},
 		})
 	}
 
 	var ports []discoveryv1.EndpointPort
 	for _, port := range activePorts(list) {
-		ports = append(ports, discoveryv1.EndpointPort{Name: ptr.To(port.Name), Port: ptr.To(port.Port), Protocol: ptr.To(port.Protocol)})
+		ports = append(ports, discoveryv1.EndpointPort{Name: new(port.Name), Port: new(port.Port), Protocol: new(port.Protocol)})
 	}
 
 	var result []*discoveryv1.EndpointSlice
@@ -538,11 +536,9 @@ func Slices(cluster podspec.Cluster, list endpoints.List) []*discoveryv1.Endpoin
 			continue
 		}
 		result = append(result, &discoveryv1.EndpointSlice{
-			TypeMeta: metav1.TypeMeta{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice"},
-			ObjectMeta: metav1.ObjectMeta{
-				Name: endpoints.Service + variant.suffix, Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner},
-				Labels: map[string]string{discoveryv1.LabelServiceName: endpoints.Service},
-			},
+			APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice",
+			Name: endpoints.Service + variant.suffix, Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner},
+			Labels:      map[string]string{discoveryv1.LabelServiceName: endpoints.Service},
 			AddressType: variant.family, Endpoints: byFamily[variant.family], Ports: ports,
 		})
 	}

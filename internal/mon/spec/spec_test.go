@@ -19,7 +19,7 @@ func TestAMonStaysWhereItsDataIs(t *testing.T) {
 	deployed := func(store corev1.VolumeSource) *appsv1.Deployment {
 		d := &appsv1.Deployment{}
 		d.Spec.Template.Spec.Volumes = []corev1.Volume{
-			{Name: "other", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{}}},
+			{Name: "other", HostPath: &corev1.HostPathVolumeSource{}},
 			{Name: podspec.VolumeData, VolumeSource: store},
 		}
 		return d

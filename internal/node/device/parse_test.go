@@ -37,7 +37,7 @@ func TestSharedDBDeviceNamesEveryOSD(t *testing.T) {
 			role         Role
 			vg, lv, disk string
 		}{{RoleBlock, o.dataVG, "osd-block-" + o.uuid, o.dataDisk}, {RoleDB, dbVG, o.dbLV, "/dev/ubde"}} {
-			found = append(found, Found{OSD: OSD{ID: id, UUID: o.uuid, FSID: "f", Role: p.role}, Path: "/dev/" + p.vg + "/" + p.lv, Mode: "lvm", VG: p.vg, LV: p.lv, Devices: []string{p.disk}})
+			found = append(found, Found{ID: id, UUID: o.uuid, FSID: "f", Role: p.role, Path: "/dev/" + p.vg + "/" + p.lv, Mode: "lvm", VG: p.vg, LV: p.lv, Devices: []string{p.disk}})
 		}
 	}
 	devices = Merge(devices, found)
@@ -134,7 +134,7 @@ func FuzzParse(f *testing.F) {
 				t.Errorf("%q comes twice, or has no path", d.Name)
 			}
 			names[d.Name] = true
-			found = append(found, Found{OSD: OSD{ID: 1, UUID: d.Name}, Path: d.Path})
+			found = append(found, Found{ID: 1, UUID: d.Name, Path: d.Path})
 		}
 		if merged := Merge(devices, found); len(merged) != len(devices) {
 			t.Errorf("%d devices became %d", len(devices), len(merged))

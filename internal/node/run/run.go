@@ -99,8 +99,7 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // Exit returns the exit code of the program in err, or -1.
 func Exit(err error) int {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
 	}
 	return -1

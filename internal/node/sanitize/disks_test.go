@@ -17,7 +17,7 @@ import (
 // by the expected OSDs that reportMissing reports.
 func TestChoose(t *testing.T) {
 	on := func(name, mode, uuid, fsid string, id int, role device.Role) device.Found {
-		return device.Found{OSD: device.OSD{ID: id, UUID: uuid, FSID: fsid, Role: role}, Path: "/dev/" + name, Mode: mode}
+		return device.Found{ID: id, UUID: uuid, FSID: fsid, Role: role, Path: "/dev/" + name, Mode: mode}
 	}
 	const data, db = device.RoleBlock, device.RoleDB
 	devices := []device.Device{

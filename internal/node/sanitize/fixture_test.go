@@ -200,7 +200,7 @@ func (h *host) disk(name string, size int64, blocks map[int64][]byte) string {
 
 // finds makes the scan report a part of an OSD on /dev/name. It returns the entry, for further changes.
 func (h *host) finds(name, mode, uuid, fsid string, id int, role device.Role) *device.Found {
-	h.found = append(h.found, device.Found{OSD: device.OSD{ID: id, UUID: uuid, FSID: fsid, Role: role}, Path: "/dev/" + name, Mode: mode})
+	h.found = append(h.found, device.Found{ID: id, UUID: uuid, FSID: fsid, Role: role, Path: "/dev/" + name, Mode: mode})
 	return &h.found[len(h.found)-1]
 }
 

@@ -44,7 +44,7 @@ func TestOnlyVolumesOfAGoneClusterAreWiped(t *testing.T) {
 		}}
 		var observed inspect.Result
 		if c.running {
-			observed.Found = []device.Found{{OSD: device.OSD{FSID: otherFSID}, Path: t.TempDir() + "/cannot-be-opened"}}
+			observed.Found = []device.Found{{FSID: otherFSID, Path: t.TempDir() + "/cannot-be-opened"}}
 		}
 		isBlank := func(v pvc.Volume) bool { return allZero(h.read(v.Path, 0, 4)) }
 		found, err := pod.FindForeignVolumes([]string{ourFSID}, isBlank)

@@ -50,7 +50,7 @@ func (h Host) cleanVolume(ctx context.Context, req task.Request, vol pvc.Volume,
 	}
 
 	osd := device.OSD{ID: osdLabel.ID, UUID: osdLabel.UUID, Role: vol.Role}
-	return h.overwritePart(ctx, req, part{Found: device.Found{OSD: osd, Path: vol.Path}}, how)
+	return h.overwritePart(ctx, req, part{OSD: osd, Path: vol.Path}, how)
 }
 
 // wipeEncryptedVolume wipes a volume whose LUKS header names the cluster. The header is not encrypted, so no key is needed.

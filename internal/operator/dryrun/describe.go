@@ -284,7 +284,7 @@ func (c *reconciliation) addWrite(ctx context.Context, action kit.Action, verb s
 				return err
 			}
 			if !equality.Semantic.DeepEqual(templateOf(live), templateOf(after)) {
-				c.out.Restarts = append(c.out.Restarts, remote.Restart{Stage: rollout.Stage{Owner: c.owner(), Type: names.DaemonType(kit.Name(obj))}})
+				c.out.Restarts = append(c.out.Restarts, remote.Restart{Owner: c.owner(), Type: names.DaemonType(kit.Name(obj))})
 				return nil
 			}
 		}

@@ -26,13 +26,13 @@ func TestBlockedDrains(t *testing.T) {
 	must(t, err)
 	api := store.Client()
 
-	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	cluster := &cephv1.CephCluster{Namespace: "ns", Name: "c"}
 	must(t, api.Create(t.Context(), cluster))
 	cluster.Status.Components = components("disruption/CheckFailed")
 	must(t, api.Status().Update(t.Context(), cluster))
 
 	for name, allowed := range map[string]int32{budget.OSDPDB: 0, budget.MonPDB: 0, "open": 1} {
-		pdb := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
+		pdb := &policyv1.PodDisruptionBudget{Namespace: "ns", Name: name}
 		pdb.Spec.Selector = &metav1.LabelSelector{}
 		must(t, api.Create(t.Context(), pdb))
 		pdb.Status.DisruptionsAllowed = allowed
@@ -40,8 +40,8 @@ func TestBlockedDrains(t *testing.T) {
 	}
 
 	for node, cordoned := range map[string]bool{"n1": true, "n2": false} {
-		must(t, api.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}, Spec: corev1.NodeSpec{Unschedulable: cordoned}}))
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: node}, Spec: corev1.PodSpec{NodeName: node}}
+		must(t, api.Create(t.Context(), &corev1.Node{Name: node, Spec: corev1.NodeSpec{Unschedulable: cordoned}}))
+		pod := &corev1.Pod{Namespace: "ns", Name: node, Spec: corev1.PodSpec{NodeName: node}}
 		must(t, api.Create(t.Context(), pod))
 		pod.Status.Phase = corev1.PodRunning
 		must(t, api.Status().Update(t.Context(), pod))

@@ -130,7 +130,7 @@ func TestCollect(t *testing.T) {
 	store, err := kittest.NewStore(scheme)
 	must(t, err)
 
-	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	cluster := &cephv1.CephCluster{Namespace: "ns", Name: "c"}
 	cluster.Spec.Backup = &cephv1.BackupSpec{SecretName: "s3"}
 	notOfCeph := &corev1.ConfigMap{ObjectMeta: cluster.ObjectMeta}
 	must(t, store.Client().Create(t.Context(), notOfCeph))
@@ -142,7 +142,7 @@ func TestCollect(t *testing.T) {
 		{ID: 2, Node: "n", Phase: "Draining", Operation: "Remove"},
 	}}
 	cluster.Status.DiskHealth.Failing = []cephv1.FailingDisk{
-		{OSDs: []int{3, 4}, Node: "n", OSDDisk: cephv1.OSDDisk{Serial: "S", Slot: "ata-2"}},
+		{OSDs: []int{3, 4}, Node: "n", Serial: "S", Slot: "ata-2"},
 		// These two disks have the same labels, and must give one series.
 		{OSDs: []int{5}},
 		{OSDs: []int{5}, MetadataDevice: true},
@@ -151,7 +151,7 @@ func TestCollect(t *testing.T) {
 	must(t, store.Client().Status().Update(t.Context(), cluster))
 
 	for name, synced := range map[string]string{"new": "InitialSync", "slow": "Behind"} {
-		zone := &cephv1.CephObjectZone{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
+		zone := &cephv1.CephObjectZone{Namespace: "ns", Name: name}
 		must(t, store.Client().Create(t.Context(), zone))
 		zone.Status = &cephv1.Status{Conditions: conditions("Ready/True/x Synced/False/" + synced)}
 		zone.Status.Conditions[1].LastHeartbeatTime = metav1.Now()

@@ -9,7 +9,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -23,14 +22,14 @@ func TestVolumeInfo(t *testing.T) {
 	scheme := runtime.NewScheme()
 	must(t, errors.Join(corev1.AddToScheme(scheme), cephv1.AddToScheme(scheme), csiv1.AddToScheme(scheme)))
 	volume := func(name, clusterID, pool string) *corev1.PersistentVolume {
-		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		pv := &corev1.PersistentVolume{Name: name}
 		pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: "data"}
 		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "rbd.csi.ceph.com", VolumeAttributes: map[string]string{"clusterID": clusterID, "pool": pool, "imageName": "i"}}
 		return pv
 	}
 
-	pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: "ceph", Name: "p"}}
-	tenant := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: "operator", Name: "tenant"}}
+	pool := &cephv1.CephBlockPool{Namespace: "ceph", Name: "p"}
+	tenant := &csiv1.ClientProfile{Namespace: "operator", Name: "tenant"}
 	tenant.Spec.CephConnectionRef.Name = "ceph"
 	tenant.Spec.Rbd = &csiv1.RbdConfigSpec{RadosNamespace: new("t")}
 	store, err := kittest.NewStore(scheme, pool, tenant, volume("pv", "tenant", "p"), volume("other-pool", "ceph", "q"), volume("other-cluster", "theirs", "p"))

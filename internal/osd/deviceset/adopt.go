@@ -135,5 +135,5 @@ func (p *planner) formerRecord(wanted *corev1.PersistentVolumeClaim, group []*co
 	if volumes.Data == "" {
 		return Record{}, errors.New("no OSD uses it, and its index has no unused data PVC")
 	}
-	return Record{OSD: wire.OSD{ID: -1, Encrypted: set.Encrypted, Volumes: volumes}}, nil
+	return Record{ID: -1, Encrypted: set.Encrypted, Volumes: volumes}, nil
 }

@@ -115,7 +115,7 @@ func NewInventory(pvcs []corev1.PersistentVolumeClaim, deployments []appsv1.Depl
 			continue
 		}
 		if record, _ := reports.OnDeployment(deployment); record.Volumes != nil {
-			inventory.Members = append(inventory.Members, Member{Record: Record{OSD: record.OSD}, Deployment: deployment})
+			inventory.Members = append(inventory.Members, Member{OSD: record.OSD, Deployment: deployment})
 		}
 	}
 

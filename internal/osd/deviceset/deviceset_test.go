@@ -17,7 +17,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/pvctemplate"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -29,7 +28,7 @@ const block = `spec: {volumeMode: Block, accessModes: [ReadWriteOnce], resources
 // the spec of a valid template.
 func clusterWith(t *testing.T, sets string) *cephv1.CephCluster {
 	t.Helper()
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{UID: "cluster"}}
+	cl := &cephv1.CephCluster{UID: "cluster"}
 	sets = strings.NewReplacer("$TEMPLATES", "volumeClaimTemplates", "$BLOCK", block).Replace(sets)
 	if err := yaml.UnmarshalStrict([]byte("["+sets+"]"), &cl.Spec.Storage.StorageClassDeviceSets); err != nil {
 		t.Fatal(err)
@@ -135,7 +134,7 @@ func TestNodesDoNotReportAttachedVolumes(t *testing.T) {
 	in := inventory(t, clusterWith(t, `{name: a, $TEMPLATES: [{$BLOCK}]}`), "a")
 	var reported []reports.Record
 	for _, uuid := range []string{"uuid0", in.Members[0].newUUID(), "on a disk"} {
-		reported = append(reported, reports.Record{OSD: wire.OSD{UUID: uuid}})
+		reported = append(reported, reports.Record{UUID: uuid})
 	}
 	if got := in.Records("", reported); len(got) != 2 || got[0].UUID != "on a disk" || got[1].Volumes == nil {
 		t.Errorf("Records = %+v, want the OSD on the disk, and then the record from the PVC", got)

@@ -6,7 +6,6 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -16,7 +15,7 @@ import (
 func TestRefusalsComeBeforeThePrepareJob(t *testing.T) {
 	inZone := func(zone string) corev1.Node {
 		labels := map[string]string{corev1.LabelHostname: "in-" + zone, corev1.LabelTopologyRegion: "region", corev1.LabelTopologyZone: zone}
-		return corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "in-" + zone, Labels: labels}}
+		return corev1.Node{Name: "in-" + zone, Labels: labels}
 	}
 	bad := inZone("region")
 	good := inZone("zone")

@@ -62,9 +62,9 @@ func (s Set) newRecord(index int, seed string) Record {
 		}
 		return s.PVCID(role, index) + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:])[:selection.PVCSuffixLength])
 	}
-	return Record{Template: s.hash(), OSD: wire.OSD{ID: -1, Encrypted: s.Encrypted, Volumes: &wire.Volumes{
-		PVCs: wire.PVCs{Data: name(device.RoleBlock), DB: name(device.RoleDB), WAL: name(device.RoleWAL)}, Set: s.Name, Index: index, Portable: s.Portable,
-	}}}
+	return Record{Template: s.hash(), ID: -1, Encrypted: s.Encrypted, Volumes: &wire.Volumes{
+		Data: name(device.RoleBlock), DB: name(device.RoleDB), WAL: name(device.RoleWAL), Set: s.Name, Index: index, Portable: s.Portable,
+	}}
 }
 
 // pvc builds one PVC of a member. The operator's labels and annotations override the template's.

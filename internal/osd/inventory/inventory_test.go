@@ -30,7 +30,7 @@ func disk(id int, uuid string) wire.OSD { return wire.OSD{ID: id, UUID: uuid, FS
 // report sets the OSDs that a node reports.
 func (o Objects) report(node string, osds ...wire.OSD) {
 	name := spec.StatusMap(node)
-	o.Reports[name] = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: map[string]string{reports.OSDsKey: encode(osds)}}
+	o.Reports[name] = &corev1.ConfigMap{Name: name, Data: map[string]string{reports.OSDsKey: encode(osds)}}
 }
 
 // deploy adds the Deployment of an OSD, pinned to host, and returns it.

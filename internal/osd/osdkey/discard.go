@@ -41,7 +41,7 @@ func DeletePVC(pvc *corev1.PersistentVolumeClaim) kit.Action {
 	}
 
 	what := "discarding the key of PVC " + pvc.Name
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: pvc.Namespace, Name: SecretName(pvc.Name)}}
+	secret := &corev1.Secret{Namespace: pvc.Namespace, Name: SecretName(pvc.Name)}
 	annotate := kit.Edit(what, secret, func(s *corev1.Secret) {
 		s.Annotations = map[string]string{names.DiscardKeyAnnotation: DiscardConfirmation, names.DiscardPVCVersionAnnotation: pvc.ResourceVersion}
 	})

@@ -16,7 +16,6 @@ import (
 	"github.com/google/uuid"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -219,11 +218,9 @@ func Replaced(cm *corev1.ConfigMap, osd int) []*wire.Replaced {
 func StatusMapOf(namespace, node string, osds []wire.OSD) *corev1.ConfigMap {
 	list, _ := json.Marshal(osds) // plain values
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: spec.StatusMap(node),
-			Labels: map[string]string{"app": spec.App, "status": "provisioning", names.OwnedLabel: "true"},
-		},
-		Data: map[string]string{"status": `{"status":"completed"}`, "problems": "[]", OSDsKey: string(list)},
+		Namespace: namespace, Name: spec.StatusMap(node),
+		Labels: map[string]string{"app": spec.App, "status": "provisioning", names.OwnedLabel: "true"},
+		Data:   map[string]string{"status": `{"status":"completed"}`, "problems": "[]", OSDsKey: string(list)},
 	}
 }
 

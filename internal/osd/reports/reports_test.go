@@ -6,10 +6,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
@@ -17,8 +15,8 @@ import (
 // forged returns a report whose labels and status claim that it comes from the node "good". list is its OSDs and its devices.
 func forged(name, list string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, Labels: map[string]string{"app": spec.App, "status": "provisioning", "node": "good"}},
-		Data:       map[string]string{"status": `{"osds":[{"nodeName":"good"}]}`, "osds": list, "devices": list},
+		Namespace: "ns", Name: name, Labels: map[string]string{"app": spec.App, "status": "provisioning", "node": "good"},
+		Data: map[string]string{"status": `{"osds":[{"nodeName":"good"}]}`, "osds": list, "devices": list},
 	}
 }
 
@@ -37,7 +35,7 @@ func TestNodeComesFromTheName(t *testing.T) {
 	}
 
 	got, err := Records(maps[spec.StatusMap(node)])
-	if diff := cmp.Diff([]Record{{OSD: wire.OSD{ID: 1}, Node: node, Host: node}}, got); diff != "" || err != nil {
+	if diff := cmp.Diff([]Record{{ID: 1, Node: node, Host: node}}, got); diff != "" || err != nil {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -30,12 +29,12 @@ func TestEveryVolumeThatMayBeADeviceIsKept(t *testing.T) {
 		"elsewhere":  {CSI: &corev1.CSIPersistentVolumeSource{VolumeHandle: "vol-2"}},
 		"unattached": {CSI: &corev1.CSIPersistentVolumeSource{VolumeHandle: "vol-3"}},
 	} {
-		objects = append(objects, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: source}})
+		objects = append(objects, &corev1.PersistentVolume{Name: name, Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: source}})
 	}
 	for volume, node := range map[string]string{"here": "n1", "elsewhere": "n2"} {
 		objects = append(objects, &storagev1.VolumeAttachment{
-			ObjectMeta: metav1.ObjectMeta{Name: "to-" + node},
-			Spec:       storagev1.VolumeAttachmentSpec{NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &volume}},
+			Name: "to-" + node,
+			Spec: storagev1.VolumeAttachmentSpec{NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &volume}},
 		})
 	}
 	for _, obj := range objects {
@@ -44,7 +43,7 @@ func TestEveryVolumeThatMayBeADeviceIsKept(t *testing.T) {
 		}
 	}
 
-	got, err := ReadVolumes(t.Context(), store.Client(), []string{"n1"}, []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}, {ObjectMeta: metav1.ObjectMeta{Name: "n2"}}})
+	got, err := ReadVolumes(t.Context(), store.Client(), []string{"n1"}, []corev1.Node{{Name: "n1"}, {Name: "n2"}})
 	want := map[string][]wire.PersistentVolume{"n1": {
 		{Name: "host", Path: "/dev/xc"}, {Name: "local", Path: "/dev/xb"}, {Name: "san", IDs: []string{"iqn.1"}}, {Name: "here", IDs: []string{"here", "vol-1"}},
 	}}

@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -89,7 +88,7 @@ func (r *Resolver) nodeOf(host string) *corev1.Node {
 	if nodes := r.byHost[host]; len(nodes) > 0 {
 		return nodes[0]
 	}
-	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: host, Labels: map[string]string{r.nameLabel: host}}}
+	return &corev1.Node{Name: host, Labels: map[string]string{r.nameLabel: host}}
 }
 
 // ListsNode reports whether useAllNodes or spec.storage.nodes covers the node with a kubernetes.io/hostname label.

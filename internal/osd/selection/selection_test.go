@@ -6,8 +6,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -17,8 +15,8 @@ import (
 // node returns a ready node whose hostname label is its name, with the changes applied.
 func node(name string, change ...func(*corev1.Node)) corev1.Node {
 	n := corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}},
-		Status:     corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
+		Name: name, Labels: map[string]string{corev1.LabelHostname: name},
+		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
 	}
 	for _, c := range change {
 		c(&n)
@@ -53,7 +51,7 @@ func TestAllNodesByPlacement(t *testing.T) {
 			n.Spec.Taints = []corev1.Taint{{Key: "node.kubernetes.io/unschedulable", Effect: corev1.TaintEffectNoSchedule}}
 		}),
 	}
-	spec := cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{UseAllNodes: true, Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}}}
+	spec := cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{UseAllNodes: true, Selection: cephv1.Selection{UseAllDevices: new(true)}}}
 
 	r := Resolve(&spec, nodes, corev1.LabelHostname)
 	if diff := cmp.Diff([]string{"cordoned", "n1", "n2"}, nodeNames(r)); diff != "" {
@@ -78,9 +76,9 @@ func TestSettingsMergeFromClusterOverNodeToDevice(t *testing.T) {
 		Config: map[string]string{"osdsPerDevice": "2", "deviceClass": "hdd"},
 		Nodes: []cephv1.Node{{
 			Name: "n1", Config: map[string]string{"deviceClass": "ssd"},
-			Selection: cephv1.Selection{Devices: []cephv1.Device{
+			Devices: []cephv1.Device{
 				{Name: "sdb"}, {FullPath: "/dev/disk/by-id/x", Config: map[string]string{"encryptedDevice": "true", "osdsPerDevice": "1"}},
-			}},
+			},
 		}},
 	}}
 	r := Resolve(&spec, []corev1.Node{node("n1")}, corev1.LabelHostname)
@@ -97,7 +95,7 @@ func TestSettingsMergeFromClusterOverNodeToDevice(t *testing.T) {
 }
 
 func TestProblemsNameFieldAndAffectOneNode(t *testing.T) {
-	good := cephv1.Node{Name: "n1", Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}}
+	good := cephv1.Node{Name: "n1", UseAllDevices: new(true)}
 	cases := []struct {
 		name  string
 		bad   cephv1.Node
@@ -146,7 +144,7 @@ func TestProblemsNameFieldAndAffectOneNode(t *testing.T) {
 func TestPodsArePinnedByTheHostname(t *testing.T) {
 	n := node("n1", func(n *corev1.Node) { n.Labels["example.com/name"] = "one" })
 	spec := cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{
-		Nodes: []cephv1.Node{{Name: "one"}}, Selection: cephv1.Selection{UseAllDevices: ptr.To(true)},
+		Nodes: []cephv1.Node{{Name: "one"}}, Selection: cephv1.Selection{UseAllDevices: new(true)},
 	}}
 	r := Resolve(&spec, []corev1.Node{n}, "example.com/name")
 	if len(r.Nodes) != 1 || r.Nodes[0].Host != "n1" {
@@ -183,7 +181,7 @@ func TestNodesWithOneHostnameGetNoOSDs(t *testing.T) {
 			field:   "",
 		},
 	} {
-		c.storage.UseAllDevices = ptr.To(true)
+		c.storage.UseAllDevices = new(true)
 		r := Resolve(&cephv1.ClusterSpec{Storage: c.storage}, nodes, corev1.LabelHostname)
 		if diff := cmp.Diff(c.names, nodeNames(r)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)

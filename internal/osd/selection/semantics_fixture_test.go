@@ -65,7 +65,7 @@ type world struct {
 func (r row) run(t *testing.T) {
 	w := world{t: t, cluster: &cephv1.ClusterSpec{}, node: new(node("a"))}
 	w.facts = choice.Facts{FSID: "f", AllowLoop: r.allowLoop, Volumes: []wire.PersistentVolume{{Name: "pv", Path: "/dev/pv"}}}
-	for _, name := range strings.Fields(everyDisk) {
+	for name := range strings.FieldsSeq(everyDisk) {
 		w.devices = append(w.devices, device.Device{
 			Name: name, Path: "/dev/" + name, Type: device.Disk, Size: 10 << 30, HasNode: true, Inventory: &device.Inventory{Available: true},
 			Links: []string{"/dev/disk/by-id/ata-" + name, "/dev/disk/by-id/wwn-" + name},
@@ -144,7 +144,7 @@ func describe(c wire.Config) string {
 // same settings for the OSD on that disk.
 func created(w world) string {
 	v := w.used()[0]
-	found := device.Found{OSD: device.OSD{UUID: "u", FSID: "f", Role: device.RoleBlock}, Path: v.Device.Path}
+	found := device.Found{UUID: "u", FSID: "f", Role: device.RoleBlock, Path: v.Device.Path}
 	records, _ := prepare.Results([]device.Found{found}, w.devices, "f")
 	later := w.resolver.Settings(OSD{Record: records[0], Host: "a", New: true})
 	if v.Config.DeviceClass != "" {

@@ -51,16 +51,16 @@ var cryptLocks = corev1.VolumeMount{Name: "crypt-locks", MountPath: wire.CryptLo
 func fetchKeys(cluster podspec.Cluster, pvc string, fields ...corev1.KeyToPath) (corev1.Container, []corev1.Volume) {
 	const secretDir = "/castellan-key-secret"
 	volumes := []corev1.Volume{
-		{Name: "keys", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}},
+		{Name: "keys", EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}},
 		{
-			Name:         "key-secret",
-			VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: kms.Prefix + pvc, Items: fields, DefaultMode: ptr.To[int32](0o444)}},
+			Name:   "key-secret",
+			Secret: &corev1.SecretVolumeSource{SecretName: kms.Prefix + pvc, Items: fields, DefaultMode: ptr.To[int32](0o444)},
 		},
 		// For Vault's Kubernetes auth.
-		{Name: "kms-login", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{
+		{Name: "kms-login", Projected: &corev1.ProjectedVolumeSource{
 			DefaultMode: ptr.To[int32](0o444),
 			Sources:     []corev1.VolumeProjection{{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{Path: "token", ExpirationSeconds: ptr.To[int64](3600)}}},
-		}}},
+		}},
 	}
 
 	return corev1.Container{
@@ -82,8 +82,8 @@ func AddKeys(cluster podspec.Cluster, pod *corev1.PodSpec, pvc, container string
 	pod.HostIPC = true // device-mapper waits for the host's udev on a semaphore
 	pod.Volumes = append(slices.Concat(pod.Volumes, volumes),
 		corev1.Volume{
-			Name:         cryptLocks.Name,
-			VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: wire.CryptLockDir, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}},
+			Name:     cryptLocks.Name,
+			HostPath: &corev1.HostPathVolumeSource{Path: wire.CryptLockDir, Type: ptr.To(corev1.HostPathDirectoryOrCreate)},
 		},
 	)
 
@@ -170,7 +170,7 @@ func luksPod(cluster podspec.Cluster, osd *appsv1.Deployment, container, command
 
 	pod := corev1.PodSpec{
 		InitContainers: []corev1.Container{podspec.CopyBin(cluster)}, Containers: []corev1.Container{main},
-		Volumes: append(DeviceVolumes(), corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}),
+		Volumes: append(DeviceVolumes(), corev1.Volume{Name: podspec.VolumeBin, EmptyDir: &corev1.EmptyDirVolumeSource{}}),
 	}
 	AddKeys(cluster, &pod, osd.Labels[names.PVCLabel], container)
 	return pod

@@ -56,8 +56,8 @@ func Service(deployment *appsv1.Deployment, family cephv1.IPFamilyType) *corev1.
 	}
 
 	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Name: deployment.Name, Namespace: deployment.Namespace, Labels: labels,
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "Deployment", Name: deployment.Name, UID: deployment.UID}}},
+		Name: deployment.Name, Namespace: deployment.Namespace, Labels: labels,
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "Deployment", Name: deployment.Name, UID: deployment.UID}},
 		Spec: corev1.ServiceSpec{
 			Selector: labels, PublishNotReadyAddresses: true, IPFamilies: []corev1.IPFamily{corev1.IPFamily(family)},
 			Ports: []corev1.ServicePort{port("tcp-msgr2", 6800), port("tcp-msgr1", 6801)},

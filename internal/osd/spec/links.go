@@ -26,7 +26,7 @@ func mountLinks(pvs *[]wire.PersistentVolume) (volumes []corev1.Volume, mounts [
 		if mountIndex < 0 {
 			mountIndex = len(volumes)
 			name := "local-volumes-" + strconv.Itoa(mountIndex)
-			volumes = append(volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: dir}}})
+			volumes = append(volumes, corev1.Volume{Name: name, HostPath: &corev1.HostPathVolumeSource{Path: dir}})
 			mounts = append(mounts, corev1.VolumeMount{Name: name, MountPath: "/" + name, ReadOnly: true})
 		}
 		(*pvs)[i].Path = path.Join(mounts[mountIndex].MountPath, path.Base(pv.Path))

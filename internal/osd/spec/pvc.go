@@ -146,8 +146,8 @@ func AttachPVCs(pod *corev1.PodSpec, pvcs wire.PVCs) {
 		first.VolumeDevices = append(first.VolumeDevices, volumeDevice)
 		first.Command = append(first.Command, volumeDevice.DevicePath)
 		pod.Volumes = append(pod.Volumes, corev1.Volume{
-			Name:         volumeDevice.Name,
-			VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}},
+			Name:                  volumeDevice.Name,
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name},
 		})
 	}
 }
@@ -219,8 +219,8 @@ func PVCJob(
 	main.TerminationMessagePath = wire.ReportFile
 	main.VolumeMounts = append(main.VolumeMounts, corev1.VolumeMount{Name: "osd-key", MountPath: wire.KeyDir, ReadOnly: true})
 	pod.Volumes = append(pod.Volumes, corev1.Volume{
-		Name:         "osd-key",
-		VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name, DefaultMode: ptr.To[int32](0o400)}},
+		Name:   "osd-key",
+		Secret: &corev1.SecretVolumeSource{SecretName: name, DefaultMode: ptr.To[int32](0o400)},
 	})
 
 	labels := map[string]string{"app": PrepareApp, names.ClusterLabel: podInputs.Namespace, names.PVCLabel: volumes.Data, names.DeviceSetLabel: set.Name}

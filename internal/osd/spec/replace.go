@@ -178,8 +178,8 @@ func NodeJobOf(cluster podspec.Cluster, nodeJob NodeJob) (*batchv1.Job, error) {
 		corev1.VolumeMount{Name: podspec.VolumeConfig, MountPath: "/etc/castellan/override", ReadOnly: true},
 	)
 	volumes := append(DeviceVolumes(),
-		corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
-		corev1.Volume{Name: "ceph-conf", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+		corev1.Volume{Name: podspec.VolumeBin, EmptyDir: &corev1.EmptyDirVolumeSource{}},
+		corev1.Volume{Name: "ceph-conf", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 		podspec.ConfigVolume(),
 	)
 	mounts = append(mounts, linkMounts...)
@@ -189,14 +189,14 @@ func NodeJobOf(cluster podspec.Cluster, nodeJob NodeJob) (*batchv1.Job, error) {
 	if nodeJob.Writes {
 		env = append(env, podspec.MonEnv()...)
 		mounts = append(mounts, corev1.VolumeMount{Name: "bootstrap", MountPath: "/var/lib/ceph/bootstrap-osd", ReadOnly: true})
-		volumes = append(volumes, corev1.Volume{Name: "bootstrap", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{
+		volumes = append(volumes, corev1.Volume{Name: "bootstrap", Secret: &corev1.SecretVolumeSource{
 			SecretName: BootstrapSecret, DefaultMode: ptr.To[int32](0o400), Items: []corev1.KeyToPath{{Key: "keyring", Path: "ceph.keyring"}},
-		}}})
+		}})
 	}
 
 	pod := corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount,
-		AutomountServiceAccountToken: ptr.To(nodeJob.Reports),
+		AutomountServiceAccountToken: new(nodeJob.Reports),
 		NodeSelector:                 map[string]string{corev1.LabelHostname: nodeJob.Host},
 		HostNetwork:                  cluster.HostNetwork,
 		HostIPC:                      true, // device-mapper waits for the host's udev on a semaphore

@@ -136,7 +136,7 @@ func Job(cluster podspec.Cluster, prepare Prepare) (*batchv1.Job, error) {
 		labels[names.AfterRestartLabel] = restart
 	}
 
-	pod.AutomountServiceAccountToken = ptr.To(true)
+	pod.AutomountServiceAccountToken = new(true)
 	pod.NodeSelector = map[string]string{corev1.LabelHostname: prepare.Host}
 	podspec.Place(&pod, cephv1.Placement{Tolerations: prepare.User.Placement.Tolerations})
 
@@ -167,14 +167,14 @@ func preparePod(cluster podspec.Cluster, command string, request any, user podsp
 			),
 		}},
 		Volumes: append(DeviceVolumes(),
-			corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
-			corev1.Volume{Name: "ceph-conf", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+			corev1.Volume{Name: podspec.VolumeBin, EmptyDir: &corev1.EmptyDirVolumeSource{}},
+			corev1.Volume{Name: "ceph-conf", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 			podspec.ConfigVolume(),
 			// In memory, because it briefly holds the keys of new OSDs.
-			corev1.Volume{Name: "osd-dirs", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}},
-			corev1.Volume{Name: "bootstrap", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{
+			corev1.Volume{Name: "osd-dirs", EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}},
+			corev1.Volume{Name: "bootstrap", Secret: &corev1.SecretVolumeSource{
 				SecretName: BootstrapSecret, DefaultMode: ptr.To[int32](0o400), Items: []corev1.KeyToPath{{Key: "keyring", Path: "ceph.keyring"}},
-			}}},
+			}},
 		),
 	}, err
 }
@@ -182,7 +182,7 @@ func preparePod(cluster podspec.Cluster, command string, request any, user podsp
 // privileged is required because the device cgroup denies unprivileged containers access to host
 // disks.
 func privileged() *corev1.SecurityContext {
-	return &corev1.SecurityContext{Privileged: ptr.To(true), RunAsUser: ptr.To[int64](0)}
+	return &corev1.SecurityContext{Privileged: new(true), RunAsUser: ptr.To[int64](0)}
 }
 
 // DeviceMounts mounts DeviceVolumes.
@@ -197,7 +197,7 @@ func DeviceMounts() []corev1.VolumeMount {
 // DeviceVolumes returns what a privileged container needs to find the node's disks.
 func DeviceVolumes() []corev1.Volume {
 	host := func(name, path string, t *corev1.HostPathType) corev1.Volume {
-		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: t}}}
+		return corev1.Volume{Name: name, HostPath: &corev1.HostPathVolumeSource{Path: path, Type: t}}
 	}
 	return []corev1.Volume{
 		host("devices", "/dev", nil), host("run-udev", "/run/udev", ptr.To(corev1.HostPathDirectoryOrCreate)),
@@ -304,7 +304,7 @@ func Deployment(cluster podspec.Cluster, osd OSD, user podspec.User) *appsv1.Dep
 // valid label values.
 func topology(location string) map[string]string {
 	labels := map[string]string{}
-	for _, level := range strings.Fields(location) {
+	for level := range strings.FieldsSeq(location) {
 		name, value, ok := strings.Cut(level, "=")
 		if ok && len(validation.IsValidLabelValue(value)) == 0 {
 			labels["topology-location-"+name] = value
@@ -368,7 +368,7 @@ func osdContainer(
 		// hold-flapping keeps the container running while it delays the restart of an OSD that has shut itself down. The pod must
 		// be unready meanwhile: a PodDisruptionBudget counts ready pods, and would let a drain stop a second copy of the data.
 		notHeld := &corev1.ExecAction{Command: []string{"test", "!", "-e", wire.HeldMarker}}
-		readiness = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: notHeld}, PeriodSeconds: 5, TimeoutSeconds: 10, SuccessThreshold: 1, FailureThreshold: 2}
+		readiness = &corev1.Probe{Exec: notHeld, PeriodSeconds: 5, TimeoutSeconds: 10, SuccessThreshold: 1, FailureThreshold: 2}
 		command = []string{podspec.Bin, "hold-flapping", strconv.Itoa(min(osd.FlappingHours, 365*24)) + "h", "ceph-osd"}
 	}
 

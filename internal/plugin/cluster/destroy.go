@@ -71,7 +71,7 @@ func Destroy(ctx context.Context, p *plugin.Plugin, target plugin.Target, confir
 	}
 
 	// The CephCluster is deleted before its resources, so that the operator drops their finalizers without tearing each down in Ceph.
-	doomed := []client.Object{&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: "rook-ceph-tools"}}, cluster}
+	doomed := []client.Object{&appsv1.Deployment{Namespace: cluster.Namespace, Name: "rook-ceph-tools"}, cluster}
 	for _, o := range resources {
 		doomed = append(doomed, o)
 	}

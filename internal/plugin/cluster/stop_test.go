@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -21,7 +20,7 @@ func TestStopCluster(t *testing.T) {
 	const noRequest = ""
 
 	w := plugintest.NewWorld(t)
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: w.Namespace}, Spec: corev1.PersistentVolumeSpec{
+	pv := &corev1.PersistentVolume{Name: w.Namespace, Spec: corev1.PersistentVolumeSpec{
 		Capacity:    corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
 		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 		ClaimRef:    &corev1.ObjectReference{Namespace: w.Namespace, Name: "data"},
@@ -35,7 +34,7 @@ func TestStopCluster(t *testing.T) {
 		{name: "unscheduled", pvc: "data"},
 	} {
 		claim := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: pod.pvc}}
-		w.Add(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: pod.name}, Spec: corev1.PodSpec{
+		w.Add(&corev1.Pod{Namespace: w.Namespace, Name: pod.name, Spec: corev1.PodSpec{
 			NodeName: pod.node, Containers: []corev1.Container{{Name: "c", Image: "x"}}, Volumes: []corev1.Volume{{Name: "v", VolumeSource: claim}},
 		}})
 	}

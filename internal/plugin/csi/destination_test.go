@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -27,12 +26,12 @@ func volumeHandle(profile string, poolID int) string {
 // command must get its name from the CephBlockPool.
 func TestDestination(t *testing.T) {
 	w := plugintest.NewWorld(t)
-	w.Add(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "ceph-csi-config", Namespace: w.Namespace}, Data: map[string]string{
+	w.Add(&corev1.ConfigMap{Name: "ceph-csi-config", Namespace: w.Namespace, Data: map[string]string{
 		"config.json": `[{"clusterID":"` + w.Namespace + `","monitors":["10.0.0.1:3300"],"replicationDestination":` +
 			`{"remoteClusterID":"west","rbd":{"remotePoolMapping":{"replicapool":{"poolID":"5"}}}}}]`,
 	}})
 
-	pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Name: "replicapool", Namespace: w.Namespace}}
+	pool := &cephv1.CephBlockPool{Name: "replicapool", Namespace: w.Namespace}
 	pool.Spec.Replicated.Size = 3
 	w.Add(pool)
 	before := pool.DeepCopy()
@@ -71,15 +70,15 @@ func TestDestination(t *testing.T) {
 // finds that pool 2 is p, and so prints the destination in pool 5 and not the one for q in pool 6.
 func TestDestinationInARadosNamespace(t *testing.T) {
 	w := plugintest.NewWorld(t)
-	pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "p"}}
+	pool := &cephv1.CephBlockPool{Namespace: w.Namespace, Name: "p"}
 	pool.Spec.Replicated.Size = 3
 	w.Add(pool)
 
-	profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "tenant"}}
+	profile := &csiv1.ClientProfile{Namespace: w.Namespace, Name: "tenant"}
 	profile.Spec.CephConnectionRef.Name = w.Namespace
 	w.Add(profile)
 
-	config := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "ceph-csi-config"}, Data: map[string]string{
+	config := &corev1.ConfigMap{Namespace: w.Namespace, Name: "ceph-csi-config", Data: map[string]string{
 		"config.json": `[{"clusterID":"tenant","replicationDestination":` +
 			`{"remoteClusterID":"r","rbd":{"remotePoolMapping":{"p":{"poolID":"5"},"q":{"poolID":"6"}}}}}]`,
 	}}

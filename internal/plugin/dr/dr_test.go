@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -32,11 +31,11 @@ func tokenOf(fsid string) string {
 // and lists the peer's Secret in a single edit.
 func newSite(t *testing.T, fsid string, link corev1.ConditionStatus) *plugintest.World {
 	w := plugintest.NewWorld(t)
-	pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "p"}}
+	pool := &cephv1.CephBlockPool{Namespace: w.Namespace, Name: "p"}
 	pool.Spec.Replicated.Size = 3
 	w.Add(pool)
-	w.Add(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "own"}, Data: map[string][]byte{"token": []byte(tokenOf(fsid))}})
-	operator := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "operator", Labels: map[string]string{"app": plugin.OperatorName}}}
+	w.Add(&corev1.Secret{Namespace: w.Namespace, Name: "own", Data: map[string][]byte{"token": []byte(tokenOf(fsid))}})
+	operator := &corev1.Pod{Namespace: w.Namespace, Name: "operator", Labels: map[string]string{"app": plugin.OperatorName}}
 	w.Add(operator)
 
 	operator.Status.Phase = corev1.PodRunning
@@ -118,7 +117,7 @@ func TestHealthFailsWithoutARecentCopy(t *testing.T) {
 	// filesystem and zone return a change that adds such a resource with the conditions.
 	filesystem := func(healthy ...cephv1.Condition) func(*plugintest.World) error {
 		return func(w *plugintest.World) error {
-			f := &cephv1.CephFilesystem{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "f"}}
+			f := &cephv1.CephFilesystem{Namespace: w.Namespace, Name: "f"}
 			w.Add(f)
 			f.Status.Conditions = append(healthy, condition("MirroringReady", corev1.ConditionTrue, ""))
 			return w.Status().Update(t.Context(), f)
@@ -126,7 +125,7 @@ func TestHealthFailsWithoutARecentCopy(t *testing.T) {
 	}
 	zone := func(labels map[string]string, conditions ...cephv1.Condition) func(*plugintest.World) error {
 		return func(w *plugintest.World) error {
-			z := &cephv1.CephObjectZone{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "z", Labels: labels}}
+			z := &cephv1.CephObjectZone{Namespace: w.Namespace, Name: "z", Labels: labels}
 			w.Add(z)
 			z.Status = &cephv1.Status{Conditions: conditions}
 			return w.Status().Update(t.Context(), z)
@@ -161,14 +160,14 @@ func TestHealthFailsWithoutARecentCopy(t *testing.T) {
 		},
 		"a paired pool has no image": {
 			change: func(w *plugintest.World) error {
-				pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "p"}}
+				pool := &cephv1.CephBlockPool{Namespace: w.Namespace, Name: "p"}
 				return w.Status().Patch(t.Context(), pool, client.RawPatch(types.MergePatchType, []byte(`{"status":{"mirroringStatus":null}}`)))
 			},
 			verdict: "No image",
 		},
 		"the operator is down": {
 			change: func(w *plugintest.World) error {
-				return w.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "operator"}})
+				return w.Delete(t.Context(), &corev1.Pod{Namespace: w.Namespace, Name: "operator"})
 			},
 			output: "operator NotChecked", verdict: "not healthy",
 		},
@@ -219,14 +218,14 @@ func TestStaleHandles(t *testing.T) {
 			api := childtest.New(t).Client
 			ctx := t.Context()
 
-			pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+			pv := &corev1.PersistentVolume{Name: "pv"}
 			pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{
 				Driver:             "x.rbd.csi.ceph.com",
 				VolumeHandle:       tt.handle,
 				VolumeAttributes:   map[string]string{"clusterID": tt.cluster, "pool": tt.pool},
 				NodeStageSecretRef: &corev1.SecretReference{Namespace: tt.cluster},
 			}
-			mapping := &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Namespace: "here", Name: "m"}}
+			mapping := &csiv1.ClientProfileMapping{Namespace: "here", Name: "m"}
 			for _, remote := range []string{"lost", "here", "there"} {
 				mapping.Spec.Mappings = append(mapping.Spec.Mappings,
 					csiv1.MappingsSpec{LocalClientProfile: "here", RemoteClientProfile: remote, BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{"2", "5"}}})
@@ -234,8 +233,8 @@ func TestStaleHandles(t *testing.T) {
 			err := errors.Join(api.Create(ctx, pv), api.Create(ctx, mapping))
 
 			for cluster, poolID := range map[string]int{"here": 2, "there": 5} {
-				pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: cluster, Name: "p"}}
-				profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: "here", Name: cluster}}
+				pool := &cephv1.CephBlockPool{Namespace: cluster, Name: "p"}
+				profile := &csiv1.ClientProfile{Namespace: "here", Name: cluster}
 				profile.Spec.CephConnectionRef.Name = cluster
 				err = errors.Join(err, api.Create(ctx, pool), api.Create(ctx, profile))
 				pool.Status.PoolID = poolID

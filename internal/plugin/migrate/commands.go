@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -34,8 +33,8 @@ const applicationLabel = "argocd.argoproj.io/instance"
 // Settings returns the operator's ConfigMap, including the settings that Rook has in its environment.
 func (in *Installation) Settings() *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: in.namespace, Name: settings.ConfigMap}, Data: in.settings(),
+		APIVersion: "v1", Kind: "ConfigMap",
+		Namespace: in.namespace, Name: settings.ConfigMap, Data: in.settings(),
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/names"
@@ -16,11 +15,10 @@ import (
 // Mon a can be moved. Mon b is paused and is being removed. The steps run in order, and no operator answers them.
 func TestMoveMon(t *testing.T) {
 	w := plugintest.NewWorld(t)
-	w.Add(&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "rook-ceph-mon-a"}})
-	w.Add(&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
+	w.Add(&appsv1.Deployment{Namespace: w.Namespace, Name: "rook-ceph-mon-a"})
+	w.Add(&appsv1.Deployment{
 		Namespace: w.Namespace, Name: "rook-ceph-mon-b",
-		Labels: map[string]string{names.DoNotReconcileLabel: "true"}, Annotations: map[string]string{names.MonRemovingAnnotation: "now"},
-	}})
+		Labels: map[string]string{names.DoNotReconcileLabel: "true"}, Annotations: map[string]string{names.MonRemovingAnnotation: "now"}})
 
 	for _, step := range []struct {
 		mon                      string

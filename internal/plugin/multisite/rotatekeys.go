@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -104,7 +103,7 @@ func RotateRealmKeys(
 // editKeys changes the keys in the realm's Secret, and returns them.
 func (z *zone) editKeys(ctx context.Context, edit func(rgw.RealmKeys) rgw.RealmKeys) (keys rgw.RealmKeys, _ error) {
 	var secret corev1.Secret
-	name := (&cephv1.CephObjectRealm{ObjectMeta: metav1.ObjectMeta{Name: z.site.Realm}}).KeysSecretName()
+	name := (&cephv1.CephObjectRealm{Name: z.site.Realm}).KeysSecretName()
 	action := fmt.Sprintf("changing Secret %s/%s", z.object.Namespace, name)
 	if err := z.p.Client.Get(ctx, client.ObjectKey{Namespace: z.object.Namespace, Name: name}, &secret); err != nil {
 		return keys, plugin.Explain(err, action)

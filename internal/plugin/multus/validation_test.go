@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
@@ -39,7 +38,7 @@ func TestCheckNetwork(t *testing.T) {
 		{results: network.Results{Completed: "earlier", Checks: passed}, want: "waiting for the results"},
 	} {
 		api := childtest.New(t).Client
-		results := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: network.CheckApp}, Data: c.results.Data()}
+		results := &corev1.ConfigMap{Namespace: childtest.Namespace, Name: network.CheckApp, Data: c.results.Data()}
 		if err := api.Create(t.Context(), results); err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +75,7 @@ func TestNetworkConfigAndCleanup(t *testing.T) {
 	useHostNetwork := childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.Network.Provider = "host" })
 	err := useHostNetwork.Do(ctx, fixture.World)
 	for _, app := range []string{network.CheckApp, "rook-ceph-osd"} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: target.Namespace, Name: app, Labels: map[string]string{"app": app}}}
+		pod := &corev1.Pod{Namespace: target.Namespace, Name: app, Labels: map[string]string{"app": app}}
 		err = errors.Join(err, fixture.Client.Create(ctx, pod))
 	}
 	if err != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -39,7 +38,7 @@ func mergeStatus(w *plugintest.World, obj client.Object, status string) {
 	}
 }
 
-func n1() *corev1.Node { return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}} }
+func n1() *corev1.Node { return &corev1.Node{Name: "n1"} }
 
 func nodeReady(w *plugintest.World) {
 	mergeStatus(w, n1(), `{"conditions":[{"type":"Ready","status":"True"}]}`)
@@ -250,7 +249,7 @@ func TestFenceShowsWhatMoves(t *testing.T) {
 	mergeStatus(w, n1(), `{"volumesAttached":[{"name":"kubernetes.io/iscsi/lun0","devicePath":""},{"name":"kubernetes.io/csi/a^b","devicePath":""}]}`)
 
 	attach := func(volume, driver, node string) {
-		w.Add(&storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: volume}, Spec: storagev1.VolumeAttachmentSpec{
+		w.Add(&storagev1.VolumeAttachment{Name: volume, Spec: storagev1.VolumeAttachmentSpec{
 			Attacher: driver, NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &volume},
 		}})
 	}
@@ -265,7 +264,7 @@ func TestFenceShowsWhatMoves(t *testing.T) {
 		{name: "gateway", driver: "nvmeof.csi.ceph.com", clusterID: w.Namespace, node: "n1"},
 		{name: "cloud", driver: "ebs.csi.aws.com", clusterID: w.Namespace, node: "n1"},
 	} {
-		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: v.name}}
+		pv := &corev1.PersistentVolume{Name: v.name}
 		pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: v.name}
 		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: v.driver, VolumeHandle: v.name, VolumeAttributes: map[string]string{"clusterID": v.clusterID}}
 		w.Add(pv)
@@ -278,7 +277,7 @@ func TestFenceShowsWhatMoves(t *testing.T) {
 		{name: "cache", pvc: "cloud", node: "n1"},
 	} {
 		pvc := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: pod.pvc}}
-		w.Add(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: pod.name}, Spec: corev1.PodSpec{
+		w.Add(&corev1.Pod{Namespace: "shop", Name: pod.name, Spec: corev1.PodSpec{
 			NodeName: pod.node, Containers: []corev1.Container{{Name: "c", Image: "x"}}, Volumes: []corev1.Volume{{Name: "v", VolumeSource: pvc}},
 		}})
 	}

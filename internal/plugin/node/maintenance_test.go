@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -27,7 +26,7 @@ func TestNodeMaintenance(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{nodeA, nodeB} {
-		w.Add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		w.Add(&corev1.Node{Name: name})
 	}
 	w.ExpectRequest(key, nodeA, "the operator to notice")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.Target(), nodeA))
 	w.ExpectRequest(key, nodeA+","+nodeB, "managePodBudgets is not set")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.Target(), nodeB))

@@ -29,7 +29,7 @@ func TestWatchedNodeRemovalEndsWithTheMon(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := plugintest.NewWorld(t)
-			w.Add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}})
+			w.Add(&corev1.Node{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}})
 			mon := w.OSD.DeepCopy()
 			mon.ObjectMeta = metav1.ObjectMeta{Namespace: w.Namespace, Name: "rook-ceph-mon-c", Labels: map[string]string{"app": names.Mon.App(), "mon": "c"}}
 			mon.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
@@ -76,7 +76,7 @@ func TestRemovingALostNodeSparesTheSuccessorWithItsHostname(t *testing.T) {
 			w := plugintest.NewWorld(t)
 			hostname := map[string]string{corev1.LabelHostname: c.hostname}
 			if !c.deleted {
-				lost := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: hostname}}
+				lost := &corev1.Node{Name: "a", Labels: hostname}
 				w.Add(lost)
 				lost.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
 				if err := w.Status().Update(t.Context(), lost); err != nil {
@@ -84,7 +84,7 @@ func TestRemovingALostNodeSparesTheSuccessorWithItsHostname(t *testing.T) {
 				}
 			}
 
-			w.Add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a.example.com", Labels: hostname}})
+			w.Add(&corev1.Node{Name: "a.example.com", Labels: hostname})
 			mon := w.OSD.DeepCopy()
 			mon.ObjectMeta = metav1.ObjectMeta{Namespace: w.Namespace, Name: "rook-ceph-mon-c", Labels: map[string]string{"app": names.Mon.App(), "mon": "c"}}
 			mon.Spec.Template.Spec.NodeSelector = hostname
@@ -120,7 +120,7 @@ func TestRemove(t *testing.T) {
 	if err := w.Update(t.Context(), w.OSD); err != nil {
 		t.Fatal(err)
 	}
-	w.Add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1.example.com", Labels: map[string]string{corev1.LabelHostname: "n1"}}})
+	w.Add(&corev1.Node{Name: "n1.example.com", Labels: map[string]string{corev1.LabelHostname: "n1"}})
 
 	for _, step := range []struct {
 		removal                 osd.Removal

@@ -40,7 +40,7 @@ func Set(ctx context.Context, p *plugin.Plugin, target plugin.Target, key, value
 		return plugin.Outcome{}, err
 	}
 
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: settings.ConfigMap}}
+	cm := &corev1.ConfigMap{Namespace: d.Namespace, Name: settings.ConfigMap}
 	_, err = controllerutil.CreateOrUpdate(ctx, p.Client, cm, func() error {
 		if cm.Data == nil {
 			cm.Data = map[string]string{}

@@ -54,7 +54,7 @@ func TestListedDiskAgreesWithCeph(t *testing.T) {
 
 func TestDeadOSDWithoutASerialIsListedByItsSlot(t *testing.T) {
 	const link = "/dev/disk/by-path/pci-1"
-	record := reports.Record{OSD: wire.OSD{Data: wire.Part{Disk: "sdb", ByPath: link}}}
+	record := reports.Record{Data: wire.Part{Disk: "sdb", ByPath: link}}
 
 	for up, want := range map[bool]string{true: "/dev/sdb", false: link} {
 		if got := listedFromRecord(4, record, "", up).Disk; got != want {
@@ -64,5 +64,5 @@ func TestDeadOSDWithoutASerialIsListedByItsSlot(t *testing.T) {
 }
 
 func recordOn(uuid, disk string) reports.Record {
-	return reports.Record{Node: "n1", OSD: wire.OSD{ID: 4, UUID: uuid, Data: wire.Part{Path: "/dev/" + disk, Disk: disk, Serial: "S-" + uuid}}}
+	return reports.Record{Node: "n1", ID: 4, UUID: uuid, Data: wire.Part{Path: "/dev/" + disk, Disk: disk, Serial: "S-" + uuid}}
 }

@@ -258,9 +258,9 @@ func TestRequestForAMetadataDevice(t *testing.T) {
 		7: {device: "OTHER"},
 		8: {device: "FAST", host: "elsewhere"},
 	} {
-		d := &appsv1.Deployment{Spec: *w.OSD.Spec.DeepCopy(), ObjectMeta: metav1.ObjectMeta{Name: spec.Name(id), Namespace: w.Namespace,
+		d := &appsv1.Deployment{Spec: *w.OSD.Spec.DeepCopy(), Name: spec.Name(id), Namespace: w.Namespace,
 			Labels:      map[string]string{"app": spec.App, names.OSDIDLabel: fmt.Sprint(id)},
-			Annotations: map[string]string{names.OSDRecordAnnotation: record(id, o.device)}}}
+			Annotations: map[string]string{names.OSDRecordAnnotation: record(id, o.device)}}
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: o.host}
 		w.Add(d)
 	}

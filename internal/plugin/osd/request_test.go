@@ -23,9 +23,8 @@ func ago(d time.Duration) metav1.Time { return metav1.NewTime(now.Add(-d)) }
 
 // deployment returns osd.5's Deployment with the given annotation key-value pairs.
 func deployment(pairs ...string) *appsv1.Deployment {
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
-		Name: spec.Name(5), Namespace: "rook-ceph", Labels: map[string]string{"app": spec.App, names.OSDIDLabel: "5"}, Annotations: map[string]string{},
-	}}
+	d := &appsv1.Deployment{
+		Name: spec.Name(5), Namespace: "rook-ceph", Labels: map[string]string{"app": spec.App, names.OSDIDLabel: "5"}, Annotations: map[string]string{}}
 	for i := 0; i < len(pairs); i += 2 {
 		d.Annotations[pairs[i]] = pairs[i+1]
 	}

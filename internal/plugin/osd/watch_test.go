@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -125,7 +123,7 @@ func TestEvaluateEndsAfterManualPurge(t *testing.T) {
 // shown returns what a watch prints about osd.5, on one line.
 func shown(v Progress) string {
 	var out strings.Builder
-	w := watch{log: display.NewLog(&out), cluster: &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph"}}}
+	w := watch{log: display.NewLog(&out), cluster: &cephv1.CephCluster{Namespace: "rook-ceph"}}
 	w.show(5, v)
 	return strings.Join(strings.Fields(out.String()), " ")
 }

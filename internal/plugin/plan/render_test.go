@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
@@ -23,7 +22,7 @@ func TestThePlanOfTenThousandOSDsFitsAScreen(t *testing.T) {
 		plan.Actions = append(plan.Actions, remote.Action{Command: "osd crush reweight " + osd})
 		plan.DataMoves = append(plan.DataMoves, remote.DataMove{Pool: "*", Cause: "reweighting " + osd})
 	}
-	plan.Restarts = []remote.Restart{{Stage: rollout.Stage{Type: "osd", Left: osds}, Batches: batches}}
+	plan.Restarts = []remote.Restart{{Type: "osd", Left: osds, Batches: batches}}
 	plan.Disks[osds/2].Use = "OSD, after WIPING"
 	plan.Actions[osds/2].Command = "osd pool rm vms"
 

@@ -13,7 +13,7 @@ import (
 
 // recordOn returns the record of osd.4, with this UUID, on a disk of node n1.
 func recordOn(uuid, disk string) reports.Record {
-	return reports.Record{Node: "n1", OSD: wire.OSD{ID: 4, UUID: uuid, Data: wire.Part{Path: "/dev/" + disk, Disk: disk, Serial: "S-" + uuid}}}
+	return reports.Record{Node: "n1", ID: 4, UUID: uuid, Data: wire.Part{Path: "/dev/" + disk, Disk: disk, Serial: "S-" + uuid}}
 }
 
 // The node's scan has found /dev/sdb blank, with 10 GiB. Each case gives the OSDs that the node recorded after the scan, and

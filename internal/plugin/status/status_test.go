@@ -15,7 +15,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -63,7 +62,7 @@ func answerWithDownOSDs(problems int) why.Answer {
 
 // sampleView returns the status of a cluster in the middle of an update, with one mon and one OSD down, and one failed read.
 func sampleView() View {
-	c := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: "rook-ceph", Generation: 4}}
+	c := &cephv1.CephCluster{Name: "rook-ceph", Namespace: "rook-ceph", Generation: 4}
 	c.Status = cephv1.ClusterStatus{
 		Phase: "Progressing", Message: "2 OSDs are being updated", ObservedGeneration: 3,
 		CephStatus: &cephv1.CephStatus{
@@ -88,7 +87,7 @@ func sampleView() View {
 				Message: "the spec names it, and the node has no such device"}}},
 		},
 		Drivers: []csiv1.Driver{{
-			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph.rbd.csi.ceph.com", Namespace: "rook-ceph"},
+			Name: "rook-ceph.rbd.csi.ceph.com", Namespace: "rook-ceph",
 			Status: csiv1.DriverStatus{Phase: "Progressing", Message: "1 of 3 node pods is not available",
 				ControllerPlugin: &csiv1.PodCount{Desired: 2, Available: 2}, NodePlugin: &csiv1.PodCount{Desired: 3, Available: 2}},
 		}},
@@ -215,9 +214,9 @@ func TestStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.Add(&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: spec.StatusMap("worker-1"), Namespace: w.Namespace,
-			Labels: map[string]string{"app": "rook-ceph-osd", "status": "provisioning", "node": "worker-1"}},
-		Data: map[string]string{"devices": string(devices)},
+		Name: spec.StatusMap("worker-1"), Namespace: w.Namespace,
+		Labels: map[string]string{"app": "rook-ceph-osd", "status": "provisioning", "node": "worker-1"},
+		Data:   map[string]string{"devices": string(devices)},
 	})
 	w.Report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementDraining, Progress: "1%"})
 

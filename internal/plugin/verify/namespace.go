@@ -65,7 +65,7 @@ func readImage(ctx context.Context, p *plugin.Plugin, target plugin.Target) (ima
 }
 
 func newNamespace(id string) *corev1.Namespace {
-	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: app + "-" + id, Labels: map[string]string{appLabel: app}}}
+	return &corev1.Namespace{Name: app + "-" + id, Labels: map[string]string{appLabel: app}}
 }
 
 func (r *run) inNamespace(name string) metav1.ObjectMeta {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -55,9 +54,9 @@ func TestList(t *testing.T) {
 		return keptVolume(name, bound, func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name = "web", name })
 	}
 	foreign := keptVolume("csi-vol-"+uuid+"3", func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeAttributes["clusterID"] = "theirs" })
-	operator := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "o", Labels: map[string]string{"app": plugin.OperatorName}}}
+	operator := &corev1.Pod{Namespace: "rook-ceph", Name: "o", Labels: map[string]string{"app": plugin.OperatorName}}
 	operator.Status.Phase = corev1.PodRunning
-	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "c"}}
+	cluster := &cephv1.CephCluster{Namespace: "rook-ceph", Name: "c"}
 	p, _ := newPlugin(t, cluster, operator, keptVolume("old"), claimed("live"), claimed("logs"), foreign)
 
 	// Once down is set, the connection to Ceph fails with it.
@@ -99,8 +98,8 @@ func TestList(t *testing.T) {
 		"- - used-elsewhere 1 MiB 0 B p/csi-vol-#3",
 		"- - mirrored 1 MiB 0 B p/csi-vol-#4",
 		"- - unmanaged 1 MiB 0 B p/volume-#5")
-	expect(Query{Target: plugin.Target{Namespace: "web", Explicit: true}}, live, logs)
-	if got, want := list(Query{Target: plugin.Target{Namespace: "web", Explicit: true}, AllNamespaces: true}), list(Query{}); got != want {
+	expect(Query{Namespace: "web", Explicit: true}, live, logs)
+	if got, want := list(Query{Namespace: "web", Explicit: true, AllNamespaces: true}), list(Query{}); got != want {
 		t.Errorf("-A lists:\n%s\nwant all namespaces:\n%s", got, want)
 	}
 	expect(Query{OnlyDeleted: true}, old, "- - orphaned 1 MiB 0 B p/csi-vol-#1")
@@ -163,12 +162,12 @@ func TestListNamesBackingSnapshot(t *testing.T) {
 			pv.Spec.CSI.VolumeAttributes = map[string]string{"clusterID": clusterID, "fsName": "myfs", "subvolumeName": subvolume}
 		})
 	}
-	profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "tenant"}}
+	profile := &csiv1.ClientProfile{Namespace: "rook-ceph", Name: "tenant"}
 	profile.Spec.CephConnectionRef.Name = "rook-ceph"
 	profile.Spec.CephFs = &csiv1.CephFsConfigSpec{SubVolumeGroup: "tenant", RadosNamespace: new("own")}
-	operator := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "o", Labels: map[string]string{"app": plugin.OperatorName}}}
+	operator := &corev1.Pod{Namespace: "rook-ceph", Name: "o", Labels: map[string]string{"app": plugin.OperatorName}}
 	operator.Status.Phase = corev1.PodRunning
-	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "c"}}
+	cluster := &cephv1.CephCluster{Namespace: "rook-ceph", Name: "c"}
 	p, _ := newPlugin(t, cluster, operator, profile, readOnly("backed", "rook-ceph", "csi-vol-"+uuid+"1"),
 		readOnly("tenant", "tenant", "csi-vol-"+uuid+"1"), readOnly("lost", "rook-ceph", "csi-vol-"+uuid+"3"))
 	p.Exec = func(ctx context.Context, _ *corev1.Pod, _ string, _ []string, s plugin.Streams) error {

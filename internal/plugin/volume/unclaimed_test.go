@@ -12,7 +12,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -47,12 +46,12 @@ func newSite(t *testing.T, objects ...client.Object) *site {
 	s.ceph.BootMDS("a", "fs")
 	s.ceph.Tick(10)
 
-	operator := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "o", Labels: map[string]string{"app": plugin.OperatorName}}}
+	operator := &corev1.Pod{Namespace: "rook-ceph", Name: "o", Labels: map[string]string{"app": plugin.OperatorName}}
 	operator.Status.Phase = corev1.PodRunning
 	class := func(name, driver, key, value string) client.Object {
-		return &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: driver, Parameters: map[string]string{"clusterID": "rook-ceph", key: value}}
+		return &storagev1.StorageClass{Name: name, Provisioner: driver, Parameters: map[string]string{"clusterID": "rook-ceph", key: value}}
 	}
-	s.p, s.store = newPlugin(t, append(objects, operator, &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "c"}},
+	s.p, s.store = newPlugin(t, append(objects, operator, &cephv1.CephCluster{Namespace: "rook-ceph", Name: "c"},
 		class("block", "x.rbd.csi.ceph.com", "pool", "p"), class("files", "x.cephfs.csi.ceph.com", "fsName", "fs"))...)
 
 	// A command in the operator's pod is either one of the tools, or the connection to Ceph.
@@ -129,8 +128,8 @@ func (s *site) checkBound(pvName string, key kit.Key) *corev1.PersistentVolume {
 
 func pendingPVC(name string, mode corev1.PersistentVolumeMode) *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name},
-		Spec:       corev1.PersistentVolumeClaimSpec{VolumeMode: &mode},
+		Namespace: "shop", Name: name,
+		Spec: corev1.PersistentVolumeClaimSpec{VolumeMode: &mode},
 	}
 }
 
@@ -138,7 +137,7 @@ func TestOrphanIsListedWithItsFormerPVC(t *testing.T) {
 	for _, kind := range []string{"image", "subvolume"} {
 		s := newSite(t)
 		s.addOrphan(kind, "data")
-		listing, err := List(t.Context(), s.p, Query{Target: plugin.Target{Namespace: "shop", Explicit: true}, OnlyDeleted: true})
+		listing, err := List(t.Context(), s.p, Query{Namespace: "shop", Explicit: true, OnlyDeleted: true})
 		var text strings.Builder
 		must(t, errors.Join(err, listing.Render(&text)))
 

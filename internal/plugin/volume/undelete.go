@@ -271,7 +271,7 @@ func findVolume(ctx context.Context, c client.Reader, d Deletion, to client.Obje
 // newPVCFor returns a PVC that names a volume, and asks for exactly what the volume has.
 func newPVCFor(pv *corev1.PersistentVolume, key client.ObjectKey) *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, Annotations: map[string]string{names.UndeletedFromAnnotation: volumes.Claim(pv)}},
+		Namespace: key.Namespace, Name: key.Name, Annotations: map[string]string{names.UndeletedFromAnnotation: volumes.Claim(pv)},
 		Spec: corev1.PersistentVolumeClaimSpec{
 			VolumeName: pv.Name, StorageClassName: new(pv.Spec.StorageClassName), VolumeAttributesClassName: pv.Spec.VolumeAttributesClassName,
 			AccessModes: pv.Spec.AccessModes, VolumeMode: pv.Spec.VolumeMode, Resources: corev1.VolumeResourceRequirements{Requests: pv.Spec.Capacity},
@@ -285,7 +285,7 @@ func stopExpiryAndCreatePVC(ctx context.Context, p *plugin.Plugin, pv *corev1.Pe
 	create := []client.Object{pvc}
 	err := p.Client.Create(ctx, pvc.DeepCopy(), client.DryRunAll)
 	if apierrors.IsNotFound(err) { // the namespace does not exist
-		create = []client.Object{&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: pvc.Namespace}}, pvc}
+		create = []client.Object{&corev1.Namespace{Name: pvc.Namespace}, pvc}
 		err = p.Client.Create(ctx, create[0].DeepCopyObject().(client.Object), client.DryRunAll)
 	}
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -171,8 +170,8 @@ func TestUndeleteLosesToAnExpiry(t *testing.T) {
 
 // Each case is a reason to refuse an undelete or a purge. The error must be one line, and nothing may be written.
 func TestRefusalsChangeNothing(t *testing.T) {
-	newPVC := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data", UID: "new"}}
-	protecting := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast", Annotations: map[string]string{names.KeepDeletedAnnotation: "1d"}}}
+	newPVC := &corev1.PersistentVolumeClaim{Namespace: "shop", Name: "data", UID: "new"}
+	protecting := &storagev1.StorageClass{Name: "fast", Annotations: map[string]string{names.KeepDeletedAnnotation: "1d"}}
 	// forged is a PVC that a tenant has made to look like the work of an interrupted undelete.
 	forged := newPVCFor(keptVolume("pv"), shopData.PVC)
 	reserved := keptVolume("pv", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "" })
@@ -359,7 +358,7 @@ func TestPurgeAsksBeforeItReleasesADeletedPVC(t *testing.T) {
 
 // protectedPVC returns the PVC shop/live, with the operator's finalizer.
 func protectedPVC() *corev1.PersistentVolumeClaim {
-	return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "live", Finalizers: []string{names.UndeleteFinalizer}}}
+	return &corev1.PersistentVolumeClaim{Namespace: "shop", Name: "live", Finalizers: []string{names.UndeleteFinalizer}}
 }
 
 // bind makes a PersistentVolume Bound, as Kubernetes would.

@@ -89,7 +89,7 @@ func (q *inquiry) contentOfReadySnapshot(snapshot *unstructured.Unstructured) *F
 // a VolumeSnapshotContent for it, on which the driver's sidecar then works.
 func (q *inquiry) unfinishedSnapshot(f *Finding, snapshot *unstructured.Unstructured) {
 	deleted := snapshot.GetDeletionTimestamp() != nil
-	v := volume{Volume: diagnose.Volume{Namespace: snapshot.GetNamespace()}}
+	v := volume{Namespace: snapshot.GetNamespace()}
 
 	var pvc corev1.PersistentVolumeClaim
 	if name := stringField(snapshot, "spec.source.persistentVolumeClaimName"); name != "" && !deleted {

@@ -52,7 +52,7 @@ func (q *inquiry) newVolume(driver string, parameters map[string]string, secretN
 		return volume{}
 	}
 
-	v := volume{Volume: diagnose.Volume{Driver: driver}, kind: driverType(driver), parameters: parameters}
+	v := volume{Driver: driver, kind: driverType(driver), parameters: parameters}
 	if d := q.driverNamed(driver); d != nil {
 		v.DriverNamespace = d.Namespace
 	}

@@ -509,7 +509,7 @@ func (q *inquiry) statefulSet(namespace, name string) *Finding {
 	if refusal == "" {
 		fallback = "wait a few seconds for its new pods; if none appears, start Kubernetes' controller manager"
 	}
-	return f.setFromMessage(Problem, summary, refusal, volume{Volume: diagnose.Volume{Namespace: namespace}}, fallback)
+	return f.setFromMessage(Problem, summary, refusal, volume{Namespace: namespace}, fallback)
 }
 
 // deploymentOf returns the Deployment of a pod, or nil if there is none or it is unreadable.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/uuid"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
@@ -274,7 +273,7 @@ func (p *bucketPlanner) attach(bucket Bucket, key types.NamespacedName) {
 	firstFree := slices.IndexFunc(possibleNames, func(name string) bool { return !p.objectNames.Has(name) })
 	name := possibleNames[max(firstFree, 0)]
 	objectBucket := &bucketv1alpha1.ObjectBucket{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{names.RestoredLabel: "true"}, Finalizers: []string{bucketv1alpha1.Finalizer}},
+		Name: name, Labels: map[string]string{names.RestoredLabel: "true"}, Finalizers: []string{bucketv1alpha1.Finalizer},
 		Spec: bucketv1alpha1.ObjectBucketSpec{
 			StorageClassName: class, ReclaimPolicy: new(corev1.PersistentVolumeReclaimRetain),
 			ClaimRef: &corev1.ObjectReference{

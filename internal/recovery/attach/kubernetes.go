@@ -11,7 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -127,7 +126,7 @@ func (p Plan) Apply(ctx context.Context, kubeClient client.Client) error {
 
 // Pin makes a pending PVC wait for a PersistentVolume, so that it is never provisioned.
 func Pin(ctx context.Context, c client.Client, key types.NamespacedName, pv string) error {
-	pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}
+	pvc := &corev1.PersistentVolumeClaim{Namespace: key.Namespace, Name: key.Name}
 	err := cli.Edit(ctx, c, pvc, func(pvc *corev1.PersistentVolumeClaim) error {
 		if pvc.Spec.VolumeName != "" && pvc.Spec.VolumeName != pv {
 			return errors.New("it has just got another volume")

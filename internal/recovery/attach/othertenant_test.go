@@ -22,7 +22,7 @@ func TestBucketIsNotGivenToAnotherNamespace(t *testing.T) {
 			store := keyOf("ceph/s")
 			plan, err := Buckets{
 				Found:  []Bucket{{Name: "files-1", Owner: "obc-shop-prod-files-" + uuidStem + "1", Store: store}},
-				Stores: map[string]types.NamespacedName{"buckets": store}, Claims: claims, Choices: Choices{AsRecorded: true},
+				Stores: map[string]types.NamespacedName{"buckets": store}, Claims: claims, AsRecorded: true,
 			}.Plan()
 			if err != nil {
 				t.Fatal(err)

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
@@ -42,11 +41,9 @@ func newPV(name string, volume provisioned.Volume, class Class, owner types.Name
 	volumeHandle, _ := handle.Handle{Version: handle.Version, ClusterID: class.Parameters["clusterID"], Pool: volume.PlaceID, UUID: uuidOf(volume)}.Compose()
 
 	pv := &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:        name,
-			Labels:      map[string]string{names.RestoredLabel: "true"},
-			Annotations: map[string]string{ProvisionedBy: class.Provisioner},
-		},
+		Name:        name,
+		Labels:      map[string]string{names.RestoredLabel: "true"},
+		Annotations: map[string]string{ProvisionedBy: class.Provisioner},
 		Spec: corev1.PersistentVolumeSpec{
 			Capacity:                      corev1.ResourceList{corev1.ResourceStorage: *resource.NewQuantity(int64(cmp.Or(volume.Size, unlimited)), resource.BinarySI)},
 			ClaimRef:                      &corev1.ObjectReference{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: owner.Namespace, Name: owner.Name},

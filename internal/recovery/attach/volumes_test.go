@@ -11,13 +11,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/yaml"
 
 	"github.com/castellan-storage/castellan/internal/ceph/images"
-	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -35,21 +33,21 @@ func keyOf(text string) types.NamespacedName {
 // foundImage returns image number n, a single digit. Its record names the PersistentVolume "pv"+n and the PVC owner.
 func foundImage(n, owner string) provisioned.Volume {
 	return provisioned.Volume{
-		Place: provisioned.Place{Pool: "pool"}, Volume: journal.Volume{Request: "pv" + n, Namespace: keyOf(owner).Namespace}, PVC: keyOf(owner).Name,
+		Pool: "pool", Request: "pv" + n, Namespace: keyOf(owner).Namespace, PVC: keyOf(owner).Name,
 		Name: "csi-vol-" + uuidStem + n, PlaceID: 2, Size: 1 << 30, Content: images.XFS,
 	}
 }
 
 func pendingPVC(key string) corev1.PersistentVolumeClaim {
 	return corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: keyOf(key).Namespace, Name: keyOf(key).Name, UID: types.UID("uid-" + keyOf(key).Name)},
-		Spec:       corev1.PersistentVolumeClaimSpec{StorageClassName: new("block"), AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOncePod}},
+		Namespace: keyOf(key).Namespace, Name: keyOf(key).Name, UID: types.UID("uid-" + keyOf(key).Name),
+		Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: new("block"), AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOncePod}},
 	}
 }
 
 // oneVolume returns the inputs that all tests start from: image 1, its pending PVC shop/db, and their StorageClass.
 func oneVolume() Volumes {
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "block"}, Provisioner: "x.rbd.csi.ceph.com", Parameters: map[string]string{
+	class := &storagev1.StorageClass{Name: "block", Provisioner: "x.rbd.csi.ceph.com", Parameters: map[string]string{
 		"clusterID": "c", "pool": "pool", csiPrefix + "fstype": "ext4",
 		csiPrefix + "node-stage-secret-name": "key-${pvc.name}", csiPrefix + "node-stage-secret-namespace": "${pvc.namespace}",
 	}}
@@ -104,7 +102,7 @@ func TestPlanVolumes(t *testing.T) {
 		pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: namespace, Name: "db", UID: "bound"}
 	}
 	addFileClass := func(v *Volumes) {
-		class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "files"}, Provisioner: "x.cephfs.csi.ceph.com"}
+		class := &storagev1.StorageClass{Name: "files", Provisioner: "x.cephfs.csi.ceph.com"}
 		v.Classes = append(v.Classes, Class{class, provisioned.Place{Filesystem: "fs", Group: "csi"}})
 	}
 	const attached = "create pv1; pin map[shop/db:pv1]"

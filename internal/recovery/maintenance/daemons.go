@@ -156,9 +156,7 @@ func HasCopy(ctx context.Context, c recovery.Cluster, d *appsv1.Deployment) (boo
 // maintenanceCopy returns a Deployment with a daemon's volumes and placement whose main container sleeps.
 func maintenanceCopy(daemon *appsv1.Deployment) *appsv1.Deployment {
 	copied := &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: daemon.Namespace, Name: daemon.Name + copySuffix, Labels: maps.Clone(daemon.Labels), OwnerReferences: daemon.OwnerReferences,
-		},
+		Namespace: daemon.Namespace, Name: daemon.Name + copySuffix, Labels: maps.Clone(daemon.Labels), OwnerReferences: daemon.OwnerReferences,
 		Spec: *daemon.Spec.DeepCopy(),
 	}
 

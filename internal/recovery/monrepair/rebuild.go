@@ -171,9 +171,9 @@ func (r *Repair) inspectOSD(ctx context.Context, daemon *appsv1.Deployment, pod 
 	// No mon can hand out the dm-crypt key, so the maintenance pod unlocks the disk with the key from the backup.
 	if luksKey := r.luksKey(daemon); luksKey != "" {
 		req.Unlock = &wire.Unlock{
-			Activate: wire.Activate{ID: record.ID, UUID: record.UUID, FSID: r.identity.FSID, Mode: record.Mode},
-			Key:      luksKey,
-			Keyring:  keyring,
+			ID: record.ID, UUID: record.UUID, FSID: r.identity.FSID, Mode: record.Mode,
+			Key:     luksKey,
+			Keyring: keyring,
 		}
 	}
 

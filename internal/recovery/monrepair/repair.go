@@ -365,7 +365,7 @@ func (r *Repair) addTools(daemon *appsv1.Deployment, pod *corev1.PodSpec) {
 
 	pod.InitContainers = append(pod.InitContainers, copyTool)
 	main.VolumeMounts = append(main.VolumeMounts, mount)
-	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: mount.Name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: mount.Name, EmptyDir: &corev1.EmptyDirVolumeSource{}})
 
 	if s := main.SecurityContext; s != nil && s.RunAsNonRoot != nil {
 		main.SecurityContext = podspec.ChownSecurityContext(r.tools) // a new volume belongs to root

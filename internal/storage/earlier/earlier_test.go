@@ -48,10 +48,10 @@ type scene struct {
 }
 
 func newScene() *scene {
-	s := &scene{cluster: &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c", UID: "uid"}}}
+	s := &scene{cluster: &cephv1.CephCluster{Namespace: "ns", Name: "c", UID: "uid"}}
 	s.cluster.Spec.DataDirHostPath = "/d"
 	for _, name := range []string{"n0", "n1"} {
-		n := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}}
+		n := corev1.Node{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}
 		n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 		s.nodes = append(s.nodes, n)
 	}

@@ -83,7 +83,7 @@ func newPod(cl *cephv1.CephCluster, cluster podspec.Cluster, node string) *corev
 			Resources: user.Resources, SecurityContext: podspec.ChownSecurityContext(cluster), // only root and the user ceph may read a store
 			VolumeMounts: []corev1.VolumeMount{{Name: "data-dir", MountPath: mountPath, ReadOnly: true}},
 		}},
-		Volumes: []corev1.Volume{{Name: "data-dir", VolumeSource: corev1.VolumeSource{HostPath: dataDir}}},
+		Volumes: []corev1.Volume{{Name: "data-dir", HostPath: dataDir}},
 	}, user)
 
 	// With the hash in its name, a pod that was made for another directory, image or CephCluster is obsolete.
@@ -91,12 +91,12 @@ func newPod(cl *cephv1.CephCluster, cluster podspec.Cluster, node string) *corev
 	template.Name = names.Fit(App+"-%s", node, 56) + "-" + hash[:6]
 	template.Namespace = cluster.Namespace
 	template.OwnerReferences = []metav1.OwnerReference{cluster.Owner}
-	return &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: template.ObjectMeta, Spec: template.Spec}
+	return &corev1.Pod{APIVersion: "v1", Kind: "Pod", ObjectMeta: template.ObjectMeta, Spec: template.Spec}
 }
 
 // podReference returns a pod with only the fields that identify it.
 func podReference(pod *corev1.Pod) *corev1.Pod {
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}}
+	return &corev1.Pod{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}
 }
 
 // answer is what a node has reported, and when.

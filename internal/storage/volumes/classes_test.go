@@ -13,7 +13,7 @@ import (
 func TestOnlyClassesOfTheOwnClusterAreRefused(t *testing.T) {
 	const clusterID, cephDriver, otherDriver = "ns", "ns." + RBD, "ebs.csi.aws.com"
 	class := func(name, provisioner, id string) storagev1.StorageClass {
-		return storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: provisioner, Parameters: map[string]string{"clusterID": id}}
+		return storagev1.StorageClass{Name: name, Provisioner: provisioner, Parameters: map[string]string{"clusterID": id}}
 	}
 	asDefault := func(c storagev1.StorageClass, created time.Time) storagev1.StorageClass {
 		c.Annotations = map[string]string{"storageclass.kubernetes.io/is-default-class": "true"}
@@ -40,7 +40,7 @@ func TestOnlyClassesOfTheOwnClusterAreRefused(t *testing.T) {
 		"own is the newer default": {other: asDefault(class("other", otherDriver, ""), ownCreated.Add(-time.Second)), wantRefused: true},
 		"own is the older default": {other: asDefault(class("other", otherDriver, ""), ownCreated.Add(time.Second))},
 	} {
-		pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Annotations: c.annotations}}
+		pvc := &corev1.PersistentVolumeClaim{Annotations: c.annotations}
 		pvc.Spec.StorageClassName = c.className
 
 		why := FindOwnClasses([]storagev1.StorageClass{own, c.other}, clusterID).Refusal(pvc)

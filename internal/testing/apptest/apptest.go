@@ -183,7 +183,7 @@ func (w *World) Scrap(name string) {
 // DeleteNode deletes a machine's Node.
 func (w *World) DeleteNode(ctx context.Context, name string) error {
 	w.Machine(name).deletedAt = w.Now()
-	return client.IgnoreNotFound(w.Client.Delete(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+	return client.IgnoreNotFound(w.Client.Delete(ctx, &corev1.Node{Name: name}))
 }
 
 // MayHideClient reports whether the operator may be unable to rule out a mount on a machine that has none. That takes a
@@ -342,7 +342,7 @@ func (w *World) syncNode(ctx context.Context, m *Machine, attachments []storagev
 		return nil, false, err
 	}
 	if node == nil {
-		node = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: m.Name, Labels: map[string]string{corev1.LabelHostname: m.Name}}}
+		node = &corev1.Node{Name: m.Name, Labels: map[string]string{corev1.LabelHostname: m.Name}}
 		if m.Zone != "" {
 			node.Labels[corev1.LabelTopologyZone] = m.Zone
 		}
@@ -435,8 +435,8 @@ func (w *World) attach(ctx context.Context, v *Volume, nodes map[string]*corev1.
 		return false, nil
 	}
 	a := &storagev1.VolumeAttachment{
-		ObjectMeta: metav1.ObjectMeta{Name: v.Name + "-" + target},
-		Spec:       storagev1.VolumeAttachmentSpec{Attacher: v.driver(), NodeName: target, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &v.Name}},
+		Name: v.Name + "-" + target,
+		Spec: storagev1.VolumeAttachmentSpec{Attacher: v.driver(), NodeName: target, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &v.Name}},
 	}
 	if err := w.Client.Create(ctx, a); err != nil {
 		return false, err
@@ -460,7 +460,7 @@ func (w *World) provision(ctx context.Context, v *Volume) error {
 	}
 	source := &corev1.CSIPersistentVolumeSource{Driver: v.driver(), VolumeHandle: v.Name, VolumeAttributes: attributes}
 	return w.Client.Create(ctx, &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: v.Name},
+		Name: v.Name,
 		Spec: corev1.PersistentVolumeSpec{
 			AccessModes:            []corev1.PersistentVolumeAccessMode{mode},
 			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: source},

@@ -163,9 +163,7 @@ func authCommands() map[string]*spec {
 			if !ok || len(ring) == 0 {
 				return fail(syscall.EINVAL, "auth import: no data supplied")
 			}
-			for n, e := range ring {
-				c.entities[n] = e
-			}
+			maps.Copy(c.entities, ring)
 			return done("imported keyring")
 		}),
 		"auth caps": entry(rw, "entity:str caps:strs", func(c *Cluster, a args) reply {
@@ -203,7 +201,7 @@ func authCommands() map[string]*spec {
 func parseKeyring(in []byte) (map[string]*entity, bool) {
 	ring := map[string]*entity{}
 	var e *entity
-	for _, l := range strings.Split(string(in), "\n") {
+	for l := range strings.SplitSeq(string(in), "\n") {
 		l = strings.TrimSpace(l)
 		switch {
 		case l == "" || strings.HasPrefix(l, "#"):

@@ -209,10 +209,8 @@ func (c *Cluster) osdTree(a args) reply {
 		if id >= 0 {
 			return c.osd.byID[id] != nil && c.osdInState(c.osd.byID[id], states)
 		}
-		for _, ch := range c.crush.byID[id].children {
-			if shown(ch) {
-				return true
-			}
+		if slices.ContainsFunc(c.crush.byID[id].children, shown) {
+			return true
 		}
 		return len(states) == 0
 	}
@@ -230,11 +228,11 @@ func (c *Cluster) osdTree(a args) reply {
 			n["pool_weights"] = obj{}
 		}
 		nodes = append(nodes, n)
-		for i := len(kids) - 1; i >= 0; i-- {
-			if kids[i] >= 0 {
-				nodes = append(nodes, c.osdNode(c.osd.byID[kids[i]], depth+1))
+		for _, kid := range slices.Backward(kids) {
+			if kid >= 0 {
+				nodes = append(nodes, c.osdNode(c.osd.byID[kid], depth+1))
 			} else {
-				walk(c.crush.byID[kids[i]], depth+1)
+				walk(c.crush.byID[kid], depth+1)
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package cephtest
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -103,9 +104,7 @@ func (c *Cluster) put(pool, namespace, name string, data []byte, omap map[string
 	if data != nil {
 		x.data = data
 	}
-	for k, v := range omap {
-		x.omap[k] = v
-	}
+	maps.Copy(x.omap, omap)
 }
 
 // rbdString is a string in Ceph's encoding.

@@ -49,7 +49,7 @@ func (a args) has(name string) bool      { _, ok := a.m[name]; return ok }
 // optional. Kinds: str, strs (n=N), int, float, bool.
 func params(sig string) map[string]param {
 	out := map[string]param{}
-	for _, f := range strings.Fields(sig) {
+	for f := range strings.FieldsSeq(sig) {
 		name, kind, ok := strings.Cut(f, ":")
 		if !ok {
 			panic("cephtest: bad signature " + sig)
@@ -148,9 +148,7 @@ func Prefixes() []string { return slices.Sorted(maps.Keys(commands)) }
 func tables(ts ...map[string]*spec) map[string]*spec {
 	all := map[string]*spec{}
 	for _, t := range ts {
-		for k, v := range t {
-			all[k] = v
-		}
+		maps.Copy(all, t)
 	}
 	return all
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/access"
@@ -40,8 +39,8 @@ func Bootstrapped(t testing.TB, ns string) []client.Object {
 		t.Fatal(err)
 	}
 	return []client.Object{
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: identity.Secret, Namespace: ns}, Data: id.Data()},
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: endpoints.ConfigMap, Namespace: ns}, Data: data},
+		&corev1.Secret{Name: identity.Secret, Namespace: ns, Data: id.Data()},
+		&corev1.ConfigMap{Name: endpoints.ConfigMap, Namespace: ns, Data: data},
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -100,7 +99,7 @@ func Restrict(allowedImages string) kittest.Act {
 // External turns the fixture's cluster into an external one whose admin key was imported.
 func External() kittest.Act {
 	return Step("import the cluster", func(ctx context.Context, f *Fixture) error {
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: identity.Secret}}
+		secret := &corev1.Secret{Name: identity.Secret}
 		return Together(
 			Edit(secret, func(s *corev1.Secret) { s.Data["fsid"] = []byte(f.Ceph.FSID()) }),
 			Edit(Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.External.Enable = true }),

@@ -14,7 +14,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -62,8 +61,8 @@ type Fixture struct {
 func Cluster() *cephv1.CephCluster {
 	const image = "quay.io/ceph/ceph:v20.2.4"
 	return &cephv1.CephCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: "rook-ceph"},
-		Spec:       cephv1.ClusterSpec{CephVersion: cephv1.CephVersionSpec{Image: image}, DataDirHostPath: "/var/lib/rook"},
+		Namespace: Namespace, Name: "rook-ceph",
+		Spec: cephv1.ClusterSpec{CephVersion: cephv1.CephVersionSpec{Image: image}, DataDirHostPath: "/var/lib/rook"},
 		Status: cephv1.ClusterStatus{
 			Phase: cephv1.ConditionReady, ObservedGeneration: 1, CephVersion: &cephv1.ClusterVersion{Image: image, Version: "20.2.4-0"},
 		},

@@ -62,7 +62,7 @@ func (f *Fixture) runDeployments(ctx context.Context) error {
 // FormerDeployment returns a Deployment as a former operator leaves it. Its container runs the
 // cluster's image with the command "former".
 func FormerDeployment(name, container string, selector map[string]string) *appsv1.Deployment {
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: name, Labels: maps.Clone(selector)}}
+	d := &appsv1.Deployment{Namespace: Namespace, Name: name, Labels: maps.Clone(selector)}
 	d.Labels["ceph-version"] = Cluster().Status.CephVersion.Version
 	d.Spec.Selector, d.Spec.Template.Labels = &metav1.LabelSelector{MatchLabels: selector}, selector
 	d.Spec.Template.Spec.Containers = []corev1.Container{{Name: container, Image: Cluster().Spec.CephVersion.Image, Command: []string{"former"}}}
@@ -71,7 +71,7 @@ func FormerDeployment(name, container string, selector map[string]string) *appsv
 
 // Runs verifies that the pod template of a Deployment contains all words.
 func Runs(deployment string, words ...string) kittest.Act {
-	return Verify(&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: deployment}}, func(d *appsv1.Deployment) error {
+	return Verify(&appsv1.Deployment{Name: deployment}, func(d *appsv1.Deployment) error {
 		for _, word := range words {
 			if template := d.Spec.Template.String(); !strings.Contains(template, word) {
 				return fmt.Errorf("no %q in %s", word, template)

@@ -215,7 +215,7 @@ func (s *Server) Namespace(t testing.TB) string {
 	if len(name) > 40 {
 		name = name[:40]
 	}
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("%s-%d", strings.Trim(name, "-"), s.count.Add(1))}}
+	ns := &corev1.Namespace{Name: fmt.Sprintf("%s-%d", strings.Trim(name, "-"), s.count.Add(1))}
 	if err := c.Create(t.Context(), ns); err != nil {
 		t.Fatalf("creating the namespace of the test: %v", err)
 	}

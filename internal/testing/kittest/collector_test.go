@@ -43,7 +43,7 @@ func TestPropagation(t *testing.T) {
 			c, ctx, objects := store.Client(), t.Context(), map[string]*corev1.ConfigMap{}
 
 			create := func(name string, finalizers []string, owners ...string) error {
-				cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, Finalizers: finalizers}}
+				cm := &corev1.ConfigMap{Namespace: "ns", Name: name, Finalizers: finalizers}
 				for _, o := range owners {
 					cm.OwnerReferences = append(cm.OwnerReferences,
 						metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: o, UID: objects[o].UID, BlockOwnerDeletion: new(name != "loose")})

@@ -70,8 +70,8 @@ func checksum(seed maphash.Seed, v reflect.Value, depth int) (sum uint64) {
 		if v.Type() == reflect.TypeFor[apiresource.Quantity]() {
 			return checksum(seed, v.Field(0), depth) // formatting a Quantity caches the text in it
 		}
-		for i := range v.NumField() {
-			sum = sum*prime + checksum(seed, v.Field(i), depth)
+		for _, field := range v.Fields() {
+			sum = sum*prime + checksum(seed, field, depth)
 		}
 	case reflect.Slice, reflect.Array:
 		for i := range v.Len() {

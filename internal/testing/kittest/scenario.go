@@ -292,11 +292,12 @@ type plan struct {
 }
 
 func (p plan) name(base Result) string {
-	name := p.first.String()
+	var name strings.Builder
+	name.WriteString(p.first.String())
 	for _, c := range p.more {
-		name += "+" + c.String()
+		name.WriteString("+" + c.String())
 	}
-	return name + "-" + slug(base.Effects[p.first.K-1])
+	return name.String() + "-" + slug(base.Effects[p.first.K-1])
 }
 
 // run executes the plan and counts whether it duplicated another and whether it crashed twice.

@@ -35,8 +35,8 @@ func TestTheStoreCollectsGarbage(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := store.Client()
-	parent := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "parent"}}
-	other := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "other"}}
+	parent := &corev1.ConfigMap{Namespace: "ns", Name: "parent"}
+	other := &corev1.ConfigMap{Namespace: "ns", Name: "other"}
 	for _, o := range []client.Object{parent, other} {
 		if err := c.Create(t.Context(), o); err != nil {
 			t.Fatal(err)
@@ -47,7 +47,7 @@ func TestTheStoreCollectsGarbage(t *testing.T) {
 		return metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: o.GetName(), UID: o.GetUID()}
 	}
 	for name, refs := range map[string][]metav1.OwnerReference{"child": {ref(parent)}, "shared": {ref(parent), ref(other)}} {
-		o := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, OwnerReferences: refs}}
+		o := &corev1.Secret{Namespace: "ns", Name: name, OwnerReferences: refs}
 		if err := c.Create(t.Context(), o); err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +67,7 @@ func TestTheStoreCollectsGarbage(t *testing.T) {
 
 // A ConfigMap is created and updated three times. A client that lags by n writes reads it as it was n writes ago.
 func TestALaggingClientReadsThePast(t *testing.T) {
-	store, err := kittest.NewStore(scheme(t), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}})
+	store, err := kittest.NewStore(scheme(t), &corev1.ConfigMap{Namespace: "ns", Name: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +110,7 @@ func TestFaultsOfTheStore(t *testing.T) {
 		return nil
 	})
 
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}
+	secret := &corev1.Secret{Namespace: "ns", Name: "a"}
 	if err := store.Client().Create(t.Context(), secret); !errors.Is(err, injected) {
 		t.Errorf("Create = %v, want the injected error", err)
 	}
@@ -129,7 +129,7 @@ func TestFaultsOfTheStore(t *testing.T) {
 
 // The faults of a client from Failing affect no other client of the store.
 func TestAFailingClient(t *testing.T) {
-	store, err := kittest.NewStore(scheme(t), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", Namespace: "ns"}})
+	store, err := kittest.NewStore(scheme(t), &corev1.ConfigMap{Name: "a", Namespace: "ns"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,8 +159,8 @@ func TestAFailingClient(t *testing.T) {
 // The store's versions of an object share memory. Neither a patch nor a change to its result may alter an earlier version.
 func TestWritesDoNotChangeThePast(t *testing.T) {
 	store, err := kittest.NewStore(scheme(t), &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: "a", Namespace: "ns", Labels: map[string]string{"l": "1"}},
-		Data:       map[string]string{"k": "1", "gone": "x"},
+		Name: "a", Namespace: "ns", Labels: map[string]string{"l": "1"},
+		Data: map[string]string{"k": "1", "gone": "x"},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -14,7 +13,7 @@ import (
 
 // Like the operator's cache, the client that a driver gets drops the volumes of pods. Its live reader keeps them.
 func TestDriversSeePodVolumesOnlyLive(t *testing.T) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}, Spec: corev1.PodSpec{Volumes: []corev1.Volume{{Name: "key"}}}}
+	pod := &corev1.Pod{Namespace: "ns", Name: "a", Spec: corev1.PodSpec{Volumes: []corev1.Volume{{Name: "key"}}}}
 	store, err := NewStore(clientgoscheme.Scheme, pod)
 	if err != nil {
 		t.Fatal(err)

@@ -22,7 +22,6 @@ import (
 
 	"github.com/ceph/go-ceph/rgw/admin"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -67,7 +66,7 @@ type Fixture struct {
 
 // Store returns the fixture's initial CephObjectStore.
 func Store() *cephv1.CephObjectStore {
-	return &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: StoreName}}
+	return &cephv1.CephObjectStore{Namespace: childtest.Namespace, Name: StoreName}
 }
 
 // New returns a fixture that runs the given controllers.
@@ -103,7 +102,7 @@ func New(t testing.TB, controllers ...Define) *Fixture {
 	}
 	password, _ := u.User.Password()
 	c := objectstore.Connection{URL: u.Scheme + "://" + u.Host, AccessKey: ceph.NewSecret(u.User.Username()), SecretKey: ceph.NewSecret(password)}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: objectstore.SecretName(StoreName)}, Data: c.Data()}
+	secret := &corev1.Secret{Namespace: childtest.Namespace, Name: objectstore.SecretName(StoreName), Data: c.Data()}
 	f.RGW, err = (&objectstore.Opener{Transport: f.transport}).Connect(Store(), c)
 	if err := errors.Join(err, f.Client.Create(t.Context(), Store()), f.Client.Create(t.Context(), secret)); err != nil {
 		t.Fatal(err)
@@ -244,7 +243,7 @@ func Lifecycle(t *testing.T, fixture func(testing.TB) *Fixture, acts ...kittest.
 
 // Secret returns a Secret with the given keys and values.
 func Secret(namespace, name string, pairs ...string) *corev1.Secret {
-	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Data: map[string][]byte{}}
+	s := &corev1.Secret{Namespace: namespace, Name: name, Data: map[string][]byte{}}
 	for pair := range slices.Chunk(pairs, 2) {
 		s.Data[pair[0]] = []byte(pair[1])
 	}

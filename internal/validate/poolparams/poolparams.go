@@ -8,6 +8,7 @@ package poolparams
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -194,10 +195,8 @@ func (p parameter) check(value string) (problem, hint string) {
 		}
 		return fmt.Sprintf("%q is neither true nor false", value), "use true or false"
 	case word:
-		for _, w := range p.words {
-			if value == w {
-				return "", ""
-			}
+		if slices.Contains(p.words, value) {
+			return "", ""
 		}
 		return fmt.Sprintf("%q is not an allowed value", value), "use one of " + strings.Join(p.words, ", ")
 	case name:

@@ -25,7 +25,7 @@ var unsupportedFields = []struct {
 		s.Monitoring.ExternalMgrEndpoints = []corev1.EndpointAddress{{IP: "192.0.2.1"}}
 	}},
 	{path: "spec.storage.nodes[1].volumeClaimTemplates", set: func(s *cephv1.ClusterSpec) {
-		s.Storage.Nodes = []cephv1.Node{{Name: "a"}, {Name: "b", Selection: cephv1.Selection{VolumeClaimTemplates: make([]cephv1.VolumeClaimTemplate, 1)}}}
+		s.Storage.Nodes = []cephv1.Node{{Name: "a"}, {Name: "b", VolumeClaimTemplates: make([]cephv1.VolumeClaimTemplate, 1)}}
 	}},
 	{path: "spec.storage.volumeClaimTemplates", set: func(s *cephv1.ClusterSpec) {
 		s.Storage.VolumeClaimTemplates = make([]cephv1.VolumeClaimTemplate, 1)

@@ -109,9 +109,7 @@ func serve(dir, address string) error {
 		owned[manager] = cm.Data
 		all := map[string]string{}
 		for _, data := range owned {
-			for k, v := range data {
-				all[k] = v
-			}
+			maps.Copy(all, data)
 		}
 		b, err := json.Marshal(map[string]any{"data": all})
 		if err == nil {

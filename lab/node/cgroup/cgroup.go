@@ -73,7 +73,7 @@ func parse(mountinfo io.Reader) ([]Hierarchy, error) {
 			v2 = append(v2, Hierarchy{Mount: mount, V2: true})
 		case "cgroup":
 			var cs []string
-			for _, o := range strings.Split(fields[dash+3], ",") {
+			for o := range strings.SplitSeq(fields[dash+3], ",") {
 				if (slices.Contains(v1Controllers, o) || strings.HasPrefix(o, "name=")) && !have[o] {
 					cs = append(cs, o)
 					have[o] = true
@@ -192,7 +192,7 @@ func enableAll(dir string) error {
 		return fmt.Errorf("reading the controllers of %s: %w", dir, err)
 	}
 	var on []string
-	for _, c := range strings.Fields(string(b)) {
+	for c := range strings.FieldsSeq(string(b)) {
 		on = append(on, "+"+c)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "cgroup.subtree_control"), []byte(strings.Join(on, " ")), 0o644); err != nil {
@@ -232,7 +232,7 @@ func (s Set) Pids() ([]int, error) {
 		if err != nil {
 			return err
 		}
-		for _, f := range strings.Fields(string(b)) {
+		for f := range strings.FieldsSeq(string(b)) {
 			pid, err := strconv.Atoi(f)
 			if err != nil {
 				return err

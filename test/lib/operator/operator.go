@@ -14,7 +14,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	ctrlconfig "sigs.k8s.io/controller-runtime/pkg/config"
@@ -77,7 +76,7 @@ func ManagerOptions(t testing.TB, c cache.Options) ctrl.Options {
 	t.Helper()
 	return ctrl.Options{
 		Scheme: Scheme(t), Metrics: server.Options{BindAddress: "0"}, HealthProbeBindAddress: "0",
-		Controller: ctrlconfig.Controller{SkipNameValidation: ptr.To(true)}, Cache: c,
+		Controller: ctrlconfig.Controller{SkipNameValidation: new(true)}, Cache: c,
 	}
 }
 

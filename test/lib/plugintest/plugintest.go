@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -17,8 +16,8 @@ import (
 // Connect returns a plugin whose exec into the operator's pod reaches server.
 func Connect(t *testing.T, c client.Client, namespace string, server remote.Server) *plugin.Plugin {
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "operator", Namespace: namespace, Labels: map[string]string{"app": plugin.OperatorName}},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: plugin.OperatorName, Image: "castellan:test"}}},
+		Name: "operator", Namespace: namespace, Labels: map[string]string{"app": plugin.OperatorName},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: plugin.OperatorName, Image: "castellan:test"}}},
 	}
 	if err := c.Create(t.Context(), pod); err != nil {
 		t.Fatal(err)

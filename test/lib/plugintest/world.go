@@ -50,12 +50,12 @@ func NewWorld(t *testing.T) *World {
 	store.Clock(time.Now)
 	w := &World{T: t, Client: store.Client(), Namespace: "storage"}
 	w.Plugin = &plugin.Plugin{Client: w.Client, In: strings.NewReader(""), Out: &w.Out, Now: time.Now, PollInterval: 20 * time.Millisecond}
-	w.Cluster = &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: w.Namespace}}
+	w.Cluster = &cephv1.CephCluster{Name: "rook-ceph", Namespace: w.Namespace}
 	w.Cluster.Spec.DataDirHostPath = "/var/lib/rook"
 	w.Add(w.Cluster)
 	labels := map[string]string{"app": spec.App, names.OSDIDLabel: "5"}
 	w.OSD = &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: spec.Name(5), Namespace: w.Namespace, Labels: labels, Annotations: map[string]string{"mine": "stays"}},
+		Name: spec.Name(5), Namespace: w.Namespace, Labels: labels, Annotations: map[string]string{"mine": "stays"},
 		Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: corev1.PodTemplateSpec{
 			ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "osd", Image: "x"}}},
 		}},

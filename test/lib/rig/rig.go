@@ -11,8 +11,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -104,13 +102,13 @@ func (r *Rig) OSDDisks() (n int) {
 func (r *Rig) Create(change ...func(*cephv1.CephCluster)) *cephv1.CephCluster {
 	r.T.Helper()
 	cl := &cephv1.CephCluster{
-		ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: r.Namespace},
+		Name: "rook-ceph", Namespace: r.Namespace,
 		Spec: cephv1.ClusterSpec{
 			CephVersion:     cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"},
 			DataDirHostPath: "/var/lib/rook",
 			Mgr:             cephv1.MgrSpec{Count: 2},
 			CrashCollector:  cephv1.CrashCollectorSpec{Disable: true},
-			Storage:         cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}},
+			Storage:         cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: new(true)}},
 		},
 	}
 	for _, n := range r.nodes {

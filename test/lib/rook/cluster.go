@@ -84,9 +84,8 @@ func (b *Builder) mons() {
 		if zone := b.zone(node); zone != "" {
 			pod.Containers[0].Args = append(pod.Containers[0].Args, "--set-crush-location", zone)
 		}
-		pod.Volumes = []corev1.Volume{{Name: "ceph-daemon-data", VolumeSource: corev1.VolumeSource{
-			HostPath: &corev1.HostPathVolumeSource{Path: b.Cluster.Spec.DataDirHostPath + "/mon-" + id + "/data"},
-		}}}
+		pod.Volumes = []corev1.Volume{{Name: "ceph-daemon-data",
+			HostPath: &corev1.HostPathVolumeSource{Path: b.Cluster.Spec.DataDirHostPath + "/mon-" + id + "/data"}}}
 		b.create(name, d)
 	}
 	fake := b.Sim.Ceph

@@ -7,7 +7,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -71,7 +70,7 @@ func (b *Builder) byOperator() *Builder {
 // PluginConfig creates the ConfigMaps of the CSI pods that Rook runs itself, which have no image set. Besides
 // the cluster's record, a user has written "by-hand" for the same cluster, and "elsewhere" for another.
 func (b *Builder) PluginConfig(mons ...string) {
-	b.check(b.Client.Delete(b.ctx(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns(), Name: "rook-csi-operator-image-set-configmap"}}))
+	b.check(b.Client.Delete(b.ctx(), &corev1.ConfigMap{Namespace: b.ns(), Name: "rook-csi-operator-image-set-configmap"}))
 	own := b.byOperator()
 	own.object("v1 ConfigMap rook-ceph-csi-config", `data: {csi-cluster-config-json: %q}`, b.json([]map[string]any{
 		{"clusterID": b.ns(), "monitors": mons, "namespace": b.ns(), "rbd": map[string]string{"netNamespaceFilePath": "", "radosNamespace": ""}},

@@ -48,14 +48,14 @@ func declareNeeds(d *appsv1.Deployment) {
 	configMap := func(name, key string) {
 		source := &corev1.ConfigMapVolumeSource{Items: []corev1.KeyToPath{{Key: key, Path: key}}}
 		source.Name = name
-		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{ConfigMap: source}})
+		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: name, ConfigMap: source})
 	}
 	secret := func(name string, keys ...string) {
 		source := &corev1.SecretVolumeSource{SecretName: name}
 		for _, key := range keys {
 			source.Items = append(source.Items, corev1.KeyToPath{Key: key, Path: key})
 		}
-		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{Secret: source}})
+		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: name, Secret: source})
 	}
 	sharedKeyrings := map[string]string{
 		"mon": "rook-ceph-mons", "osd": "rook-ceph-admin", "nvmeof": "rook-ceph-admin",

@@ -39,7 +39,7 @@ func (b *Builder) PVCOSD(index int, change func(*appsv1.Deployment)) *appsv1.Dep
 		b.check(b.Client.Get(b.ctx(), client.ObjectKey{Namespace: b.ns(), Name: name}, pvc))
 		_, err := b.Sim.Bind(b.ctx(), pvc)
 		b.check(err)
-		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}}})
+		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: name, PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}})
 		pod.InitContainers = append(pod.InitContainers, corev1.Container{
 			Name: strings.TrimSuffix("blkdevmapper-"+template, "-data"), Image: pod.Containers[0].Image, VolumeDevices: []corev1.VolumeDevice{{Name: name, DevicePath: "/" + name}},
 		})

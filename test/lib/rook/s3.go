@@ -80,11 +80,12 @@ func (b *Builder) S3() {
 	own.object("v1 ConfigMap photos", metadata+`data: {BUCKET_NAME: photos, BUCKET_HOST: %s, BUCKET_PORT: "80", BUCKET_REGION: "", BUCKET_SUBREGION: ""}`, host)
 
 	const arn, uri = "arn:aws:sns:default::events", "http://127.0.0.1:1"
-	form := "Action=CreateTopic&Name=events"
+	var form strings.Builder
+	form.WriteString("Action=CreateTopic&Name=events")
 	for i, pair := range [][2]string{{"push-endpoint", uri}, {"OpaqueData", ""}, {"persistent", "false"}, {"verify-ssl", "true"}, {"cloudevents", "false"}} {
-		form += fmt.Sprintf("&Attributes.entry.%d.key=%s&Attributes.entry.%[1]d.value=%[3]s", i+1, pair[0], pair[1])
+		form.WriteString(fmt.Sprintf("&Attributes.entry.%d.key=%s&Attributes.entry.%[1]d.value=%[3]s", i+1, pair[0], pair[1]))
 	}
-	b.request(adminKey, "POST / "+form)
+	b.request(adminKey, "POST / "+form.String())
 	b.request("CLAIM", "PUT /photos?notification <NotificationConfiguration><TopicConfiguration><Id>uploads</Id><Topic>"+arn+
 		"</Topic><Event>s3:ObjectCreated:*</Event><Event>s3:ObjectRemoved:*</Event></TopicConfiguration></NotificationConfiguration>")
 	b.resource("CephBucketTopic", "events", store+`, endpoint: {http: {uri: "`+uri+`"}}`, `ARN: "`+arn+`"`)

@@ -61,8 +61,8 @@ func (w *World) AddEvictedPod(ctx context.Context, p *corev1.Pod, node string, p
 	w.mu.Unlock()
 
 	old := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: name, Labels: p.Labels, Annotations: p.Annotations, OwnerReferences: p.OwnerReferences},
-		Spec:       *p.Spec.DeepCopy(),
+		Namespace: p.Namespace, Name: name, Labels: p.Labels, Annotations: p.Annotations, OwnerReferences: p.OwnerReferences,
+		Spec: *p.Spec.DeepCopy(),
 	}
 	old.Spec.NodeName = node
 	if err := w.c.Create(ctx, old); err != nil {

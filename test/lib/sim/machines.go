@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
@@ -29,7 +28,7 @@ func (w *World) Move(from string, d *Disk, to, name string) {
 
 // ForgetNode deletes the Node of a dead machine, and its pods, as Kubernetes does. The machine keeps its disks.
 func (w *World) ForgetNode(ctx context.Context, node string) error {
-	err := w.c.Delete(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}})
+	err := w.c.Delete(ctx, &corev1.Node{Name: node})
 	if client.IgnoreNotFound(err) != nil {
 		return err
 	}
@@ -68,7 +67,7 @@ func (w *World) Reinstall(ctx context.Context, node string) error {
 
 // Register creates the Node of a machine unless it exists. The zone may be "".
 func (w *World) Register(ctx context.Context, node, zone string) error {
-	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}
+	n := &corev1.Node{Name: node}
 	n.Labels = map[string]string{corev1.LabelHostname: node}
 	if zone != "" {
 		n.Labels[corev1.LabelTopologyZone] = zone

@@ -61,7 +61,7 @@ func (w *World) Bind(ctx context.Context, pvc *corev1.PersistentVolumeClaim) (*D
 		}
 		// CSI names a volume after the PVC's UID, so a PVC that a restore of etcd has unbound gets the same one again.
 		if d := w.pvs[pvc.Name]; d == nil || d.claim != pvc.UID {
-			w.pvs[pvc.Name] = &Disk{Device: device.Device{Name: "xvda"}, claim: pvc.UID}
+			w.pvs[pvc.Name] = &Disk{Name: "xvda", claim: pvc.UID}
 		}
 	}
 	d, size := w.pvs[pvc.Name], pvc.Spec.Resources.Requests.Storage()

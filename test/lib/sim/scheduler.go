@@ -56,8 +56,8 @@ func (w *World) assign(ctx context.Context, p *corev1.Pod, node string) error {
 		return w.c.Update(ctx, p)
 	}
 	binding := &corev1.Binding{
-		ObjectMeta: metav1.ObjectMeta{Name: p.Name, Namespace: p.Namespace},
-		Target:     corev1.ObjectReference{Kind: "Node", Name: node},
+		Name: p.Name, Namespace: p.Namespace,
+		Target: corev1.ObjectReference{Kind: "Node", Name: node},
 	}
 	return w.c.SubResource("binding").Create(ctx, p, binding)
 }

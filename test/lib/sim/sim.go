@@ -244,7 +244,7 @@ func (w *World) addresses(ctx context.Context) error {
 // AddNode adds a node that is ready, with labels (key, value, ...) beside its own.
 func (w *World) AddNode(name string, labels ...string) {
 	w.t.Helper()
-	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}}
+	n := &corev1.Node{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}
 	for i := 0; i+1 < len(labels); i += 2 {
 		n.Labels[labels[i]] = labels[i+1]
 	}
@@ -287,9 +287,8 @@ func (w *World) AddDisk(node, name string) *Disk {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.serial++
-	d := &Disk{id: fmt.Sprint("SERIAL", w.serial), domain: w.nodes[node].domain, Device: device.Device{
-		Name: name, Path: "/dev/" + name, Type: device.Disk, Size: 10 << 30, HasNode: true, Inventory: &device.Inventory{Available: true},
-	}}
+	d := &Disk{id: fmt.Sprint("SERIAL", w.serial), domain: w.nodes[node].domain,
+		Name: name, Path: "/dev/" + name, Type: device.Disk, Size: 10 << 30, HasNode: true, Inventory: &device.Inventory{Available: true}}
 	d.Attach(SATA, PortOf(name))
 	w.nodes[node].Disks = append(w.nodes[node].Disks, d)
 	w.needsStep.Store(true)
@@ -333,7 +332,7 @@ func (w *World) DeleteNode(node string) {
 	w.mu.Lock()
 	delete(w.nodes, node)
 	w.mu.Unlock()
-	if err := w.c.Delete(context.Background(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}); err != nil {
+	if err := w.c.Delete(context.Background(), &corev1.Node{Name: node}); err != nil {
 		w.t.Fatalf("deleting node %s: %v", node, err)
 	}
 }
@@ -628,11 +627,9 @@ func (w *World) podFor(d *appsv1.Deployment, hash string) *corev1.Pod {
 	name := fmt.Sprintf("%s-%d", d.Name, w.serial)
 	w.mu.Unlock()
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: name, Namespace: d.Namespace, Labels: d.Spec.Template.Labels, Annotations: labels.Merge(d.Spec.Template.Annotations, labels.Set{"sim/template": hash}),
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "Deployment", Name: d.Name, UID: d.UID}},
-		},
-		Spec: *d.Spec.Template.Spec.DeepCopy(),
+		Name: name, Namespace: d.Namespace, Labels: d.Spec.Template.Labels, Annotations: labels.Merge(d.Spec.Template.Annotations, labels.Set{"sim/template": hash}),
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "Deployment", Name: d.Name, UID: d.UID}},
+		Spec:            *d.Spec.Template.Spec.DeepCopy(),
 	}
 	p.Spec.ServiceAccountName = "default"
 	if w.memory {
@@ -869,9 +866,9 @@ func (w *World) job(ctx context.Context, j *batchv1.Job, pods []corev1.Pod) erro
 		name := fmt.Sprintf("%s-%d", j.Name, w.serial)
 		w.mu.Unlock()
 		p := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: j.Namespace, Labels: j.Spec.Template.Labels,
-				OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: j.Name, UID: j.UID}}},
-			Spec: *j.Spec.Template.Spec.DeepCopy(),
+			Name: name, Namespace: j.Namespace, Labels: j.Spec.Template.Labels,
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: j.Name, UID: j.UID}},
+			Spec:            *j.Spec.Template.Spec.DeepCopy(),
 		}
 		p.Spec.ServiceAccountName = "default"
 		return w.c.Create(ctx, p)

@@ -102,9 +102,8 @@ func (n *Node) connect(d *Disk) {
 // the inventory shows which of them are in use.
 func systemDisk(node string) []*Disk {
 	locked := &device.Inventory{Rejected: []string{device.Locked}}
-	disk := &Disk{id: "SYSTEM-" + node, Device: device.Device{
-		Name: "vda", Path: "/dev/vda", Type: device.Disk, Size: 64 << 30, HasNode: true, PartTable: "gpt", Inventory: locked,
-	}}
+	disk := &Disk{id: "SYSTEM-" + node,
+		Name: "vda", Path: "/dev/vda", Type: device.Disk, Size: 64 << 30, HasNode: true, PartTable: "gpt", Inventory: locked}
 	disk.Attach(virtio, 0)
 
 	all := []*Disk{disk}
@@ -119,10 +118,9 @@ func systemDisk(node string) []*Disk {
 		{signature: "xfs", size: 55 << 30, inventory: locked},
 	} {
 		name := fmt.Sprint(disk.Name, i+1)
-		part := &Disk{Device: device.Device{
+		part := &Disk{
 			Name: name, Path: "/dev/" + name, Type: device.Partition, Size: p.size, HasNode: true, Parents: []string{disk.Name},
-			Serial: disk.Serial, Slot: disk.Slot, FSType: p.signature, Inventory: p.inventory,
-		}}
+			Serial: disk.Serial, Slot: disk.Slot, FSType: p.signature, Inventory: p.inventory}
 		for _, link := range disk.Links {
 			part.Links = append(part.Links, fmt.Sprint(link, "-part", i+1))
 		}

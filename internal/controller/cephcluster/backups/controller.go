@@ -227,8 +227,8 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return kit.Plan{IfUnchanged: observed.Sources, Next: poll, Do: []kit.Action{
 		upload{Target: observed.Target, Key: key, Previous: observed.Latest.Time},
 		kit.Apply{Object: &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: latestRecord.Name(), OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)}},
-			Data:       latestRecord.Data(next),
+			Namespace: cl.Namespace, Name: latestRecord.Name(), OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)},
+			Data: latestRecord.Data(next),
 		}},
 	}}
 }

@@ -21,7 +21,7 @@ func TestFingerprintChangesWhenAMonJoins(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c := &Controller{Reader: access.Reader{Cache: store.Client()}}
+	c := &Controller{Cache: store.Client()}
 	fingerprint := func(joined ...string) string {
 		cluster := access.Cluster{Object: &cephv1.CephCluster{}}
 		cluster.List.Joined = joined

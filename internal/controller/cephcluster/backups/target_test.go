@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
@@ -45,9 +44,9 @@ func TestInvalidSettings(t *testing.T) {
 
 // Every name and address of the cluster's own object store is recognized as such, and no other.
 func TestOwnStoresAreRecognized(t *testing.T) {
-	store := &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "s"}}
+	store := &cephv1.CephObjectStore{Namespace: "ns", Name: "s"}
 	store.Spec.Hosting = &cephv1.ObjectStoreHostingSpec{DNSNames: []string{"s3.corp"}}
-	services := []corev1.Service{{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-rgw-s"}, Spec: corev1.ServiceSpec{ClusterIP: "10.0.0.1"}}}
+	services := []corev1.Service{{Name: "rook-ceph-rgw-s", Spec: corev1.ServiceSpec{ClusterIP: "10.0.0.1"}}}
 	services[0].Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.7"}}
 
 	for host, own := range map[string]bool{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -33,15 +34,13 @@ var update = flag.Bool("update", false, "write the golden files")
 const fsid = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
 
 func node(name, host string) corev1.Node {
-	return corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: host}}}
+	return corev1.Node{Name: name, Labels: map[string]string{corev1.LabelHostname: host}}
 }
 
 // deployment returns a Deployment that is pinned to host, unless that is "". uuid is that of its OSD, if any.
 func deployment(app, host string, labels map[string]string, uuid string) appsv1.Deployment {
-	d := appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": app}}}
-	for k, v := range labels {
-		d.Labels[k] = v
-	}
+	d := appsv1.Deployment{Labels: map[string]string{"app": app}}
+	maps.Copy(d.Labels, labels)
 	if host != "" {
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: host}
 	}
@@ -64,7 +63,7 @@ func report(t *testing.T, node, state string, osds ...wire.OSD) corev1.ConfigMap
 	if err != nil {
 		t.Fatal(err)
 	}
-	return corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-" + node + "-status"}, Data: map[string]string{"status": string(status), "osds": string(b)}}
+	return corev1.ConfigMap{Name: "rook-ceph-osd-" + node + "-status", Data: map[string]string{"status": string(status), "osds": string(b)}}
 }
 
 // mons returns mon endpoints with the given places, keyed by mon ID.
@@ -119,7 +118,7 @@ func TestFindIncludesFormerMonHosts(t *testing.T) {
 // clusters, OSDs without a UUID, deleted PVCs and nodes without data are left out.
 func TestFindUsesAllSources(t *testing.T) {
 	onPVC := func(uuid, fsid string, pvc *corev1.PersistentVolumeClaim) deviceset.Member {
-		return deviceset.Member{Record: deviceset.Record{OSD: wire.OSD{UUID: uuid, FSID: fsid, Volumes: &wire.Volumes{}}}, PVC: pvc}
+		return deviceset.Member{UUID: uuid, FSID: fsid, Volumes: &wire.Volumes{}, PVC: pvc}
 	}
 	got, err := Find(Facts{
 		FSID:  fsid,
@@ -138,10 +137,10 @@ func TestFindUsesAllSources(t *testing.T) {
 			deployment("rook-ceph-osd", "n3", map[string]string{"ceph-osd-id": "10", "ceph.rook.io/pvc": "data"}, "u10"),
 		},
 		Sets: deviceset.Inventory{Members: []deviceset.Member{
-			onPVC("u10", fsid, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data"}}),
-			onPVC("", fsid, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "unprepared"}}),
-			onPVC("u11", "another", &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "foreign"}}),
-			onPVC("u12", fsid, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "deleted", DeletionTimestamp: &metav1.Time{}}}),
+			onPVC("u10", fsid, &corev1.PersistentVolumeClaim{Name: "data"}),
+			onPVC("", fsid, &corev1.PersistentVolumeClaim{Name: "unprepared"}),
+			onPVC("u11", "another", &corev1.PersistentVolumeClaim{Name: "foreign"}),
+			onPVC("u12", fsid, &corev1.PersistentVolumeClaim{Name: "deleted", DeletionTimestamp: &metav1.Time{}}),
 			onPVC("u13", fsid, nil),
 		}},
 		Reports: []corev1.ConfigMap{
@@ -293,7 +292,7 @@ func TestProgress(t *testing.T) {
 		}
 	}
 	pod := func(owner types.UID, s corev1.ContainerStatus) corev1.Pod {
-		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: map[string]string{batchv1.JobNameLabel: desired.Name}, OwnerReferences: []metav1.OwnerReference{{UID: owner}}}}
+		p := corev1.Pod{Name: "p", Labels: map[string]string{batchv1.JobNameLabel: desired.Name}, OwnerReferences: []metav1.OwnerReference{{UID: owner}}}
 		p.Spec.RestartPolicy = desired.Spec.Template.Spec.RestartPolicy
 		p.Status.ContainerStatuses = []corev1.ContainerStatus{s}
 		return p
@@ -386,7 +385,7 @@ func TestSkippedHostKeepsItsPVCs(t *testing.T) {
 
 // The Job of an OSD on PVCs runs where its volumes are, and must not wipe that host's disks.
 func TestJobOfPVCs(t *testing.T) {
-	h := Host{Name: "data", Volumes: &wire.Volumes{PVCs: wire.PVCs{Data: "data"}}}
+	h := Host{Name: "data", Volumes: &wire.Volumes{Data: "data"}}
 	req := Request(podspec.Cluster{}, h, cephv1.SanitizeDisksSpec{})
 	job, err := Job(podspec.Cluster{}, h, req, &cephv1.ClusterSpec{})
 	if err != nil || req.PVCs == nil || job.Spec.Template.Spec.NodeSelector != nil {

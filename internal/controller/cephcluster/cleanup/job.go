@@ -76,7 +76,7 @@ func Job(cluster podspec.Cluster, host Host, req task.Request, spec *cephv1.Clus
 			Resources:              user.Resources,
 			TerminationMessagePath: reportFile,
 			// The device cgroup only lets privileged containers open host disks.
-			SecurityContext: &corev1.SecurityContext{Privileged: ptr.To(true), RunAsUser: ptr.To[int64](0)},
+			SecurityContext: &corev1.SecurityContext{Privileged: new(true), RunAsUser: ptr.To[int64](0)},
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
 				{Name: "data-dir", MountPath: dataMount},
@@ -86,7 +86,7 @@ func Job(cluster podspec.Cluster, host Host, req task.Request, spec *cephv1.Clus
 			},
 		}},
 		Volumes: []corev1.Volume{
-			{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+			{Name: podspec.VolumeBin, EmptyDir: &corev1.EmptyDirVolumeSource{}},
 			hostPathVolume("lvm-locks", wire.LVMLockDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
 			hostPathVolume("data-dir", cluster.DataDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
 			hostPathVolume("devices", "/dev", nil),
@@ -122,7 +122,7 @@ func Job(cluster podspec.Cluster, host Host, req task.Request, spec *cephv1.Clus
 }
 
 func hostPathVolume(name, path string, t *corev1.HostPathType) corev1.Volume {
-	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: t}}}
+	return corev1.Volume{Name: name, HostPath: &corev1.HostPathVolumeSource{Path: path, Type: t}}
 }
 
 // State is the cleanup progress of one host.

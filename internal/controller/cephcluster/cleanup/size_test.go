@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/apimachinery/pkg/util/uuid"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -26,7 +25,7 @@ func TestTenThousandOSDsFitTheRecord(t *testing.T) {
 			pvc := func(role string) string { return fmt.Sprintf("set1-%s-%d%s", role, id, rand.String(5)) }
 			if onPVCs {
 				h.Volumes = &wire.Volumes{
-					PVCs: wire.PVCs{Data: pvc("data"), DB: pvc("metadata")}, Set: "set1", Index: id, Host: node,
+					Data: pvc("data"), DB: pvc("metadata"), Set: "set1", Index: id, Host: node,
 					Topology: "topology.kubernetes.io/zone=a", Location: "root=default zone=a host=" + node,
 				}
 				h.Name, h.Node = h.Volumes.Data, ""
@@ -34,7 +33,7 @@ func TestTenThousandOSDsFitTheRecord(t *testing.T) {
 			hosts.add(h)
 		}
 
-		cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: hostsRecord.Name()}, Data: hosts.Data("fsid")}
+		cm := &corev1.ConfigMap{Namespace: "ns", Name: hostsRecord.Name(), Data: hosts.Data("fsid")}
 		for _, value := range cm.Data {
 			t.Log(len(value))
 			if len(value) > corev1.MaxSecretSize {

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -15,13 +14,13 @@ import (
 
 // A value that Ceph normalizes is set once, and an option survives the loss of its Secret.
 func TestOptionsSettle(t *testing.T) {
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "s"}, Data: map[string][]byte{"k": []byte("v")}}
+	secret := &corev1.Secret{Namespace: "ns", Name: "s", Data: map[string][]byte{"k": []byte("v")}}
 	store, err := kittest.NewStore(scheme.Scheme, secret)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	c, cl := &Controller{}, &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
+	c, cl := &Controller{}, &cephv1.CephCluster{Namespace: "ns"}
 	c.Live = store.Client()
 	cl.Spec.CephConfig = map[string]map[string]string{"osd": {"osd_memory_target": "10G"}}
 	cl.Spec.CephConfigFromSecret = map[string]map[string]corev1.SecretKeySelector{"global": {"password": {LocalObjectReference: corev1.LocalObjectReference{Name: "s"}, Key: "k"}}}

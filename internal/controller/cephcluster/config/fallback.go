@@ -66,8 +66,8 @@ func (f fallback) add(
 func addShutdownTimeouts(
 	want map[options.Option]options.Value, have []cephconfig.Option, record options.Record,
 ) (map[options.Option]options.Value, options.Record) {
-	noLimit := fallback{Option: options.Option{Who: "osd", Name: "osd_fast_shutdown_timeout"}, value: "0"}
-	longerWait := fallback{Option: options.Option{Who: "osd", Name: "osd_mon_shutdown_timeout"}, value: "20"}
+	noLimit := fallback{Who: "osd", Name: "osd_fast_shutdown_timeout", value: "0"}
+	longerWait := fallback{Who: "osd", Name: "osd_mon_shutdown_timeout", value: "20"}
 
 	// An option that already has the operator's value counts as set by the operator, so that a lost record is rebuilt.
 	setByOthers := slices.DeleteFunc(slices.Clone(have), func(o cephconfig.Option) bool { return noLimit.matches(o) || longerWait.matches(o) })

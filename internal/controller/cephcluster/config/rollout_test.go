@@ -50,9 +50,7 @@ func TestFastPeeringFollowsTheRollout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			now, db, record := time.Unix(1e9, 0), database{}, options.Record{}
 			for i, s := range steps {
-				for o, v := range s.set {
-					db[o] = v
-				}
+				maps.Copy(db, s.set)
 				cl := &cephv1.CephCluster{}
 				cl.Status.Components = map[string]cephv1.ComponentStatus{
 					names.ComponentOSD: {Reason: s.reason, Since: metav1.NewTime(now.Add(-s.age)), Updated: metav1.NewTime(now.Add(-s.idle))},

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -76,7 +75,7 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		}
 
 		// The write requires the version of the Secret that id was read from, so that it cannot undo a change to the other key.
-		secretAsRead := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}
+		secretAsRead := &corev1.Secret{Namespace: cl.Namespace, Name: identity.Secret}
 		secretAsRead.ResourceVersion = cluster.Sources[0].GetResourceVersion()
 		return kit.Write(ctx, kit.Edit("", secretAsRead, func(s *corev1.Secret) { s.Data = id.Data() }))
 
@@ -90,7 +89,7 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		}
 
 		// The annotation comes last. If the operator stops before it, the key is merely stored again.
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: action.Secret}}
+		secret := &corev1.Secret{Namespace: cl.Namespace, Name: action.Secret}
 		annotate := kit.Edit("annotating Secret "+action.Secret, secret, func(s *corev1.Secret) {
 			s.Annotations = map[string]string{names.KeyVersionOnDiskAnnotation: action.Version}
 		})

@@ -238,7 +238,7 @@ func (w *world) runPod(name, app, secret string) *corev1.Pod {
 func TestAdminKeyInUse(t *testing.T) {
 	w := newWorld(t)
 	gateway := w.runPod("rooks-gateway", "rook-ceph-nvmeof", identity.AdminKeyring)
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "static"}}
+	pv := &corev1.PersistentVolume{Name: "static"}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "cephfs.csi.ceph.com", NodeStageSecretRef: &corev1.SecretReference{Namespace: ns, Name: "copy"}}
 	attachment := &storagev1.VolumeAttachment{ObjectMeta: pv.ObjectMeta}
 	attachment.Spec.NodeName, attachment.Spec.Source.PersistentVolumeName = "node1", &pv.Name

@@ -89,9 +89,7 @@ func (p *planner) assemblePlan() {
 	p.plan.IfUnchanged = slices.Clone(p.cluster.Sources)
 
 	record := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: p.cluster.Pods.Namespace, Name: cephx.RotationRecord.Name(), OwnerReferences: []metav1.OwnerReference{p.cluster.Pods.Owner},
-		},
+		Namespace: p.cluster.Pods.Namespace, Name: cephx.RotationRecord.Name(), OwnerReferences: []metav1.OwnerReference{p.cluster.Pods.Owner},
 		Data: cephx.RotationRecord.Data(p.next),
 	}
 

@@ -361,9 +361,9 @@ func validateSpec(cl *cephv1.CephCluster) error {
 // emptyOverride builds the user's ceph.conf ConfigMap, created empty once so that pods can mount it.
 func emptyOverride(cl *cephv1.CephCluster, cluster podspec.Cluster) *corev1.ConfigMap {
 	cm := &corev1.ConfigMap{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: metav1.ObjectMeta{Name: podspec.ConfigOverride, Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner}},
-		Data:       map[string]string{"config": ""},
+		APIVersion: "v1", Kind: "ConfigMap",
+		Name: podspec.ConfigOverride, Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner},
+		Data: map[string]string{"config": ""},
 	}
 
 	// Let the cluster's Helm release adopt it when configOverride is set later.

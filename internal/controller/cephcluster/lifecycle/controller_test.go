@@ -100,7 +100,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 			api := store.Client()
 
 			newCluster := func(ns string, at time.Time) *cephv1.CephCluster {
-				cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "rook-ceph", CreationTimestamp: metav1.NewTime(at)}}
+				cl := &cephv1.CephCluster{Namespace: ns, Name: "rook-ceph", CreationTimestamp: metav1.NewTime(at)}
 				cl.Spec.DataDirHostPath, cl.Spec.CephVersion.Image = "/var/lib/rook", "quay.io/ceph/ceph:v20.2.4"
 				return cl
 			}
@@ -108,8 +108,8 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 			c.change(other, ours)
 
 			for _, o := range []client.Object{
-				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1", "zone": "a"}}},
-				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2", Labels: map[string]string{corev1.LabelHostname: "n2", "zone": "b"}}},
+				&corev1.Node{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1", "zone": "a"}},
+				&corev1.Node{Name: "n2", Labels: map[string]string{corev1.LabelHostname: "n2", "zone": "b"}},
 			} {
 				if err := api.Create(t.Context(), o); err != nil {
 					t.Fatal(err)
@@ -159,7 +159,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 // has labeled is kept and reported.
 func TestReplacementDoesNotBlockDeletion(t *testing.T) {
 	fenced := func(name string, annotations map[string]string) *appsv1.Deployment {
-		return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: name, Labels: map[string]string{names.DoNotReconcileLabel: "true"}, Annotations: annotations}}
+		return &appsv1.Deployment{Namespace: "rook-ceph", Name: name, Labels: map[string]string{names.DoNotReconcileLabel: "true"}, Annotations: annotations}
 	}
 	byReplacement := fenced("rook-ceph-osd-0", map[string]string{names.ReplaceInProgressAnnotation: "true"})
 	byUser := fenced("rook-ceph-osd-1", nil)

@@ -182,13 +182,11 @@ func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 // providerRecord builds the ConfigMap that records the provider's mons as they were last read from its monmap.
 func providerRecord(cluster podspec.Cluster, mons access.ProviderMons) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       cluster.Namespace,
-			Name:            access.ProviderRecord.Name(),
-			Labels:          map[string]string{names.OperatorNamespaceLabel: cluster.OperatorNamespace},
-			OwnerReferences: []metav1.OwnerReference{cluster.Owner},
-		},
-		Data: access.ProviderRecord.Data(mons),
+		Namespace:       cluster.Namespace,
+		Name:            access.ProviderRecord.Name(),
+		Labels:          map[string]string{names.OperatorNamespaceLabel: cluster.OperatorNamespace},
+		OwnerReferences: []metav1.OwnerReference{cluster.Owner},
+		Data:            access.ProviderRecord.Data(mons),
 	}
 }
 
@@ -235,8 +233,8 @@ func followMons(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	plan.Apply = []kit.Object{
 		providerRecord(observed.Cluster, followed),
 		&corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: importedMap.Namespace, Name: importedMap.Name, ResourceVersion: importedMap.ResourceVersion},
-			Data:       data,
+			Namespace: importedMap.Namespace, Name: importedMap.Name, ResourceVersion: importedMap.ResourceVersion,
+			Data: data,
 		},
 	}
 
@@ -281,7 +279,7 @@ func planImage(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	// The first case has no image to check. The others are the checks of a new image, in order, and the default accepts it.
 	switch {
 	case !runsDaemons(observed.Stored) || !imageChanged(cl):
-		plan.Delete = append(plan.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: names.VersionJob, Namespace: cl.Namespace}})
+		plan.Delete = append(plan.Delete, &batchv1.Job{Name: names.VersionJob, Namespace: cl.Namespace})
 	case specErr != nil:
 		refuse(kit.ReasonInvalidSpec, specErr.Error())
 
@@ -337,7 +335,7 @@ func disconnect(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		identity.OperatorCredentials, endpoints.Secret,
 		clientprofile.SecretRBDNode, clientprofile.SecretRBDProvisioner, clientprofile.SecretCephFSNode, clientprofile.SecretCephFSProvisioner,
 	} {
-		plan.Delete = append(plan.Delete, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: name}})
+		plan.Delete = append(plan.Delete, &corev1.Secret{Namespace: cl.Namespace, Name: name})
 	}
 	plan.Do = deleteRetained(deletion)
 	return plan

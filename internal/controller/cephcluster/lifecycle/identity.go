@@ -146,7 +146,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, version release.Ver
 
 	// An adopted Secret lacks the finalizer. Kubernetes would refuse to add it to a Secret that is being deleted.
 	if !observed.Stored.Protected && !observed.Stored.Deleted {
-		plan.Do = append(plan.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
+		plan.Do = append(plan.Do, Retain{Object: &corev1.Secret{Namespace: cl.Namespace, Name: identity.Secret}, Protected: true})
 	}
 	plan.Do = append(plan.Do, annotateIdentity(observed.Stored.Sources, observed.Cluster.Metadata)...)
 

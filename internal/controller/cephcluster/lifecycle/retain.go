@@ -120,8 +120,8 @@ func (c *Controller) findObjectToRecreate(ctx context.Context, cl *cephv1.CephCl
 	beingRepaired := cl.Annotations[names.MonRepairAnnotation] != ""
 	if cl.DeletionTimestamp == nil && !cl.Spec.IsExternal() && !beingRepaired {
 		objs = []kit.Object{
-			&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}},
-			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: endpoints.ConfigMap}},
+			&corev1.Secret{Namespace: cl.Namespace, Name: identity.Secret},
+			&corev1.ConfigMap{Namespace: cl.Namespace, Name: endpoints.ConfigMap},
 		}
 	}
 
@@ -394,7 +394,7 @@ func (n NamespaceActive) String() string { return "namespace " + n.Name + " is n
 
 // probeNamespace makes a dry-run create, which fails in a terminating namespace.
 func probeNamespace(ctx context.Context, name string) error {
-	return kit.DryRunCreate(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: name, GenerateName: "rook-ceph-probe-"}})
+	return kit.DryRunCreate(ctx, &corev1.ConfigMap{Namespace: name, GenerateName: "rook-ceph-probe-"})
 }
 
 // confirmNamespaceTerminating returns nil if the namespace is being deleted, and otherwise a wait that tells the user

@@ -47,7 +47,7 @@ func newRetainedFixture(t *testing.T, change func(client.Object)) retainedFixtur
 
 	mon := metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-mon-a", Labels: map[string]string{"app": "rook-ceph-mon", "mon": "a"}}
 	objs := append(childtest.Bootstrapped(t, "ns"), &corev1.Service{ObjectMeta: mon}, &corev1.PersistentVolumeClaim{ObjectMeta: mon},
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-osd-n1-status", Labels: map[string]string{"app": "rook-ceph-osd", "status": "provisioning"}}})
+		&corev1.ConfigMap{Namespace: "ns", Name: "rook-ceph-osd-n1-status", Labels: map[string]string{"app": "rook-ceph-osd", "status": "provisioning"}})
 	for _, o := range objs {
 		change(o)
 	}
@@ -70,7 +70,7 @@ func (f retainedFixture) probing(err error) context.Context {
 }
 
 func cluster(uid types.UID) *cephv1.CephCluster {
-	return &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph", UID: uid}}
+	return &cephv1.CephCluster{Namespace: "ns", Name: "rook-ceph", UID: uid}
 }
 
 // A previous operator set owner references on objects that must outlive the CephCluster.
@@ -187,7 +187,7 @@ func (w dryRunClient) Create(_ context.Context, _ client.Object, opts ...client.
 func TestADeletedIdentityIsNotReleased(t *testing.T) {
 	f := newRetainedFixture(t, func(o client.Object) { o.SetFinalizers([]string{names.DisasterProtectionFinalizer}) })
 	cl := cluster("u")
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: identity.Secret}}
+	secret := &corev1.Secret{Namespace: "ns", Name: identity.Secret}
 	if err := f.api.Delete(t.Context(), secret); err != nil {
 		t.Fatal(err)
 	}
@@ -233,7 +233,7 @@ func TestMonPVCIsKeptOnlyInADeletedNamespace(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	monPVC := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-mon-a"}}
+	monPVC := &corev1.PersistentVolumeClaim{Namespace: "ns", Name: "rook-ceph-mon-a"}
 
 	// expect reconciles once, with a probe of the namespace that returns probeErr, and checks the PVC's finalizer.
 	expect := func(when string, probeErr error, wantFinalizer bool) {
@@ -260,9 +260,8 @@ func TestMonPVCIsKeptOnlyInADeletedNamespace(t *testing.T) {
 	const protected, released = true, false
 	expect("with host OSDs", nil, released)
 
-	ok(f.api.Create(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "ns", Name: "data", Labels: map[string]string{names.DeviceSetPVCIDLabel: "set"}, Finalizers: []string{names.DisasterProtectionFinalizer},
-	}}))
+	ok(f.api.Create(ctx, &corev1.PersistentVolumeClaim{
+		Namespace: "ns", Name: "data", Labels: map[string]string{names.DeviceSetPVCIDLabel: "set"}, Finalizers: []string{names.DisasterProtectionFinalizer}}))
 	expect("with an OSD on a PVC", nil, protected)
 
 	ok(f.api.Delete(ctx, monPVC))

@@ -521,12 +521,10 @@ func checkFSID(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) (
 // hostsMap builds the ConfigMap that persists the host list.
 func hostsMap(c podspec.Cluster, data map[string]string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name: identity.CleanupConfigMap, Namespace: c.Namespace, Labels: map[string]string{"app": cleanup.App, names.ClusterLabel: c.Namespace},
-			OwnerReferences: []metav1.OwnerReference{c.Owner},
-		},
-		Data: data,
+		APIVersion: "v1", Kind: "ConfigMap",
+		Name: identity.CleanupConfigMap, Namespace: c.Namespace, Labels: map[string]string{"app": cleanup.App, names.ClusterLabel: c.Namespace},
+		OwnerReferences: []metav1.OwnerReference{c.Owner},
+		Data:            data,
 	}
 }
 

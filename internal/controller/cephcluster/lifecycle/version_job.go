@@ -53,7 +53,7 @@ func NewVersionJob(cl *cephv1.CephCluster, cluster podspec.Cluster) *batchv1.Job
 			VolumeMounts:    []corev1.VolumeMount{{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}},
 			SecurityContext: podspec.RestrictedSecurityContext(cluster), Resources: user.Resources,
 		}},
-		Volumes: []corev1.Volume{{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
+		Volumes: []corev1.Volume{{Name: podspec.VolumeBin, EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 	}
 	podspec.Place(&pod, user.Placement)
 

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/access"
@@ -18,15 +17,15 @@ func TestVolumesOfEveryProfileBlockDeletion(t *testing.T) {
 
 	// Each ClientProfile has one volume of the same name. Only the profile "ours" connects to this cluster.
 	for id, connection := range map[string]string{"ours": childtest.Namespace, "theirs": "another", "failed-over": "lost"} {
-		profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: id}}
+		profile := &csiv1.ClientProfile{Namespace: childtest.Namespace, Name: id}
 		profile.Spec.CephConnectionRef.Name = connection
-		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: id}}
+		pv := &corev1.PersistentVolume{Name: id}
 		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "rbd.csi.ceph.com", VolumeAttributes: map[string]string{"clusterID": id}}
 		f.Play(t, childtest.Create(profile), childtest.Create(pv))
 	}
 
 	// After a failover, this cluster also serves the volume of a lost peer, through a mapping.
-	f.Play(t, childtest.Create(&csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Name: "peers"}, Spec: csiv1.ClientProfileMappingSpec{
+	f.Play(t, childtest.Create(&csiv1.ClientProfileMapping{Name: "peers", Spec: csiv1.ClientProfileMappingSpec{
 		Mappings: []csiv1.MappingsSpec{{LocalClientProfile: "ours", RemoteClientProfile: "failed-over"}, {LocalClientProfile: "theirs", RemoteClientProfile: "failed-over"}},
 	}}))
 

@@ -211,8 +211,8 @@ func (c *checks) plan(cluster podspec.Cluster) (plan kit.Plan) {
 		results.Completed = c.request
 	}
 	cm := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: network.CheckApp, Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner}},
-		Data:       results.Data(),
+		Name: network.CheckApp, Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner},
+		Data: results.Data(),
 	}
 	if len(c.results) > 0 || c.request != "" {
 		plan.Apply = append(plan.Apply, cm)
@@ -222,7 +222,7 @@ func (c *checks) plan(cluster podspec.Cluster) (plan kit.Plan) {
 
 	for _, name := range slices.Sorted(maps.Keys(c.pods)) {
 		if pod := c.pods[name]; !c.keep[name] && pod.DeletionTimestamp == nil {
-			plan.Delete = append(plan.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: pod.Namespace, UID: pod.UID}})
+			plan.Delete = append(plan.Delete, &corev1.Pod{Name: name, Namespace: pod.Namespace, UID: pod.UID})
 		}
 	}
 

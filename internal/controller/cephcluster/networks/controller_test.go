@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -49,8 +48,8 @@ func newFixture(t testing.TB) *fixture {
 	f.World.Step = f.nodes.Step
 	for _, id := range []string{"0", "1"} {
 		p := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: ct.Namespace, Name: "osd-" + id, Labels: map[string]string{"ceph_daemon_type": "osd", "ceph-osd-id": id}},
-			Spec:       corev1.PodSpec{NodeName: "n" + id, Containers: []corev1.Container{{Name: "osd"}}},
+			Namespace: ct.Namespace, Name: "osd-" + id, Labels: map[string]string{"ceph_daemon_type": "osd", "ceph-osd-id": id},
+			Spec: corev1.PodSpec{NodeName: "n" + id, Containers: []corev1.Container{{Name: "osd"}}},
 		}
 		err := f.Client.Create(t.Context(), p)
 		p.Status.Phase = corev1.PodRunning
@@ -145,7 +144,7 @@ func TestLifecycle(t *testing.T) {
 		World: func(t testing.TB) *kittest.World { return newFixture(t).World }, Settle: 10 * time.Second,
 		Acts: []kittest.Act{
 			ct.Create(attachmentDefinition()), setNetwork(multus), shows(multusNetwork, "<0 pods>"), reports(kit.ReasonSucceeded),
-			setNetwork(""), shows(defaultNetwork, "<0 pods>"), ct.Gone(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: network.CheckApp}}),
+			setNetwork(""), shows(defaultNetwork, "<0 pods>"), ct.Gone(&corev1.ConfigMap{Name: network.CheckApp}),
 		},
 	})
 }
@@ -210,7 +209,7 @@ func TestDualStackIsAcceptedWithAWarning(t *testing.T) {
 // Only the volumes d and e block dualStack: a and b use no kernel client, and c belongs to another cluster.
 func TestDualStackWaitsForKernelMounts(t *testing.T) {
 	volume := func(name, driver, mounter, namespace string) kittest.Act {
-		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		pv := &corev1.PersistentVolume{Name: name}
 		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{
 			Driver: driver + ".csi.ceph.com", VolumeAttributes: map[string]string{"mounter": mounter}, NodeStageSecretRef: &corev1.SecretReference{Namespace: namespace},
 		}
@@ -316,7 +315,7 @@ func TestEncryptionKeepsTheAddresses(t *testing.T) {
 
 // monService is the Service of mon a, whose address in the monmap is 192.0.2.1.
 func monService(ip string) *corev1.Service {
-	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-a", Labels: map[string]string{"mon": "a"}}, Spec: corev1.ServiceSpec{ClusterIP: ip}}
+	return &corev1.Service{Name: "rook-ceph-mon-a", Labels: map[string]string{"mon": "a"}, Spec: corev1.ServiceSpec{ClusterIP: ip}}
 }
 
 // An export is accepted only once every client node reaches the exported mon.

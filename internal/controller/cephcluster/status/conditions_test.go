@@ -150,7 +150,7 @@ func TestInsecureKeyWarningsAreExplained(t *testing.T) {
 
 // A Job whose pod is denied at admission shows nothing in its status, so the reason must come from its event.
 func TestDeniedJobIsDiagnosed(t *testing.T) {
-	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "j", Labels: map[string]string{"app": "rook-ceph-osd-prepare", "rook_cluster": "ns"}}}
+	job := &batchv1.Job{Namespace: "ns", Name: "j", Labels: map[string]string{"app": "rook-ceph-osd-prepare", "rook_cluster": "ns"}}
 	store, err := kittest.NewStore(scheme.Scheme)
 	if err != nil {
 		t.Fatal(err)
@@ -159,7 +159,7 @@ func TestDeniedJobIsDiagnosed(t *testing.T) {
 	if err := api.Create(t.Context(), job); err != nil {
 		t.Fatal(err)
 	}
-	if err := api.Create(t.Context(), &corev1.Event{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "e"}, InvolvedObject: corev1.ObjectReference{UID: job.UID}, Reason: "FailedCreate", Message: "needs an owner"}); err != nil {
+	if err := api.Create(t.Context(), &corev1.Event{Namespace: "ns", Name: "e", InvolvedObject: corev1.ObjectReference{UID: job.UID}, Reason: "FailedCreate", Message: "needs an owner"}); err != nil {
 		t.Fatal(err)
 	}
 

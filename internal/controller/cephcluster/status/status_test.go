@@ -26,7 +26,7 @@ var essentialComponents = []string{"lifecycle", "mon", "mgr", "provisioning", "o
 // readyCluster returns a cluster whose components are all ready, and its observed state.
 func readyCluster(t *testing.T) (*cephv1.CephCluster, Observed) {
 	t.Helper()
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Generation: 2}}
+	cl := &cephv1.CephCluster{Generation: 2}
 	cl.Status.Components = map[string]cephv1.ComponentStatus{}
 	for _, name := range essentialComponents {
 		cl.Status.Components[name] = cephv1.ComponentStatus{State: cephv1.ComponentReady, ObservedGeneration: 2}

@@ -16,7 +16,7 @@ import (
 // profile returns a profile that has its finalizer and uses the connection "c". createdAt is in seconds.
 func profile(name string, createdAt int64, mods ...func(*csiv1.ClientProfile)) csiv1.ClientProfile {
 	p := csiv1.ClientProfile{
-		ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.Unix(createdAt, 0), Finalizers: []string{csiv1.ClientProfileFinalizer}},
+		Name: name, CreationTimestamp: metav1.Unix(createdAt, 0), Finalizers: []string{csiv1.ClientProfileFinalizer},
 	}
 	p.Spec.CephConnectionRef.Name = "c"
 	for _, m := range mods {
@@ -38,8 +38,8 @@ func withConnection(connection string) func(*csiv1.ClientProfile) {
 
 func replication(name, local, remote string, createdAt int64) csiv1.ClientProfileReplication {
 	return csiv1.ClientProfileReplication{
-		ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.Unix(createdAt, 0)},
-		Spec:       csiv1.ClientProfileReplicationSpec{LocalClientProfile: local, RemoteClientProfile: remote},
+		Name: name, CreationTimestamp: metav1.Unix(createdAt, 0),
+		Spec: csiv1.ClientProfileReplicationSpec{LocalClientProfile: local, RemoteClientProfile: remote},
 	}
 }
 
@@ -71,7 +71,7 @@ func summary(t *testing.T, text string) string {
 
 // The namespace has one connection, "c", with the monitor "m". The record "hand" was written by the user.
 func TestDecide(t *testing.T) {
-	conn := []csiv1.CephConnection{{ObjectMeta: metav1.ObjectMeta{Name: "c"}, Spec: csiv1.CephConnectionSpec{Monitors: []string{"m"}}}}
+	conn := []csiv1.CephConnection{{Name: "c", Spec: csiv1.CephConnectionSpec{Monitors: []string{"m"}}}}
 
 	for _, tt := range []struct {
 		name         string

@@ -20,8 +20,8 @@ type option func(*csiv1.ClientProfileReplication)
 // newReplication returns a replication of the profile "p" that was created at the given second.
 func newReplication(name string, second int, options ...option) csiv1.ClientProfileReplication {
 	r := csiv1.ClientProfileReplication{
-		ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: at(second)},
-		Spec:       csiv1.ClientProfileReplicationSpec{LocalClientProfile: "p", RemoteClientProfile: "remote-of-" + name},
+		Name: name, CreationTimestamp: at(second),
+		Spec: csiv1.ClientProfileReplicationSpec{LocalClientProfile: "p", RemoteClientProfile: "remote-of-" + name},
 	}
 	for _, o := range options {
 		o(&r)
@@ -57,7 +57,7 @@ func withPools(pairs ...string) option {
 }
 
 func liveProfile() *csiv1.ClientProfile {
-	return &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: "p"}}
+	return &csiv1.ClientProfile{Name: "p"}
 }
 
 func profileDeletedAt(second int) *csiv1.ClientProfile {

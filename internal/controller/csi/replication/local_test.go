@@ -5,7 +5,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -38,7 +37,7 @@ func TestPools(t *testing.T) {
 
 	store, err := kittest.NewStore(scheme,
 		&corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Name: identity.Secret, Namespace: "storage"},
+			Name: identity.Secret, Namespace: "storage",
 			Data: map[string][]byte{
 				"fsid":          []byte(cluster.FSID()),
 				"mon-secret":    []byte("m"),
@@ -47,8 +46,8 @@ func TestPools(t *testing.T) {
 			},
 		},
 		&corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-endpoints", Namespace: "storage"},
-			Data:       map[string]string{"data": "a=10.0.0.1:3300", "maxMonId": "0"},
+			Name: "rook-ceph-mon-endpoints", Namespace: "storage",
+			Data: map[string]string{"data": "a=10.0.0.1:3300", "maxMonId": "0"},
 		},
 	)
 	if err != nil {
@@ -61,7 +60,7 @@ func TestPools(t *testing.T) {
 	}
 	connection := func(namespace, name, annotation string) *csiv1.CephConnection {
 		return &csiv1.CephConnection{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: map[string]string{names.CephClusterAnnotation: annotation}},
+			Namespace: namespace, Name: name, Annotations: map[string]string{names.CephClusterAnnotation: annotation},
 		}
 	}
 

@@ -16,7 +16,7 @@ func TestWarning(t *testing.T) {
 	// mapping returns a replication from pool names and their remote IDs, given in turn.
 	mapping := func(pairs ...string) *csiv1.ClientProfileReplication {
 		r := &csiv1.ClientProfileReplication{
-			ObjectMeta: metav1.ObjectMeta{Generation: 2},
+			Generation: 2,
 			Spec:       csiv1.ClientProfileReplicationSpec{RBD: &csiv1.RBDReplicationSpec{}},
 		}
 		for i := 0; i < len(pairs); i += 2 {

@@ -14,7 +14,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -259,7 +258,7 @@ func IsNamespaceTerminating(err error) bool {
 
 // Empty returns a placeholder primary resource for a namespace without the ConfigMap.
 func Empty(namespace string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: clusterconfig.ConfigMapName, Namespace: namespace}}
+	return &corev1.ConfigMap{Name: clusterconfig.ConfigMapName, Namespace: namespace}
 }
 
 // Live reads the data of any ConfigMap, such as an image set, from the API server, and reports whether it exists. The

@@ -13,7 +13,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -48,7 +47,7 @@ func TestLifecycle(t *testing.T) {
 				return w.Env.Client.Update(ctx, cm)
 			}},
 			{Name: "settings", Do: func(ctx context.Context, w *kittest.World) error {
-				mirror := &cephv1.CephRBDMirror{ObjectMeta: metav1.ObjectMeta{Name: "m", Namespace: clusterNS}, Spec: cephv1.RBDMirroringSpec{Count: 2}}
+				mirror := &cephv1.CephRBDMirror{Name: "m", Namespace: clusterNS, Spec: cephv1.RBDMirroringSpec{Count: 2}}
 				if err := w.Env.Client.Create(ctx, mirror); err != nil {
 					return err
 				}
@@ -241,9 +240,9 @@ func TestAdoption(t *testing.T) {
 			t.Fatal(err)
 		}
 		secret := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Name: u.Secret, Namespace: operatorNS},
-			Type:       identity.SecretType,
-			Data:       map[string][]byte{"userID": []byte(u.Entity(2)[len("client."):]), "userKey": []byte(e.Key.Reveal())},
+			Name: u.Secret, Namespace: operatorNS,
+			Type: identity.SecretType,
+			Data: map[string][]byte{"userID": []byte(u.Entity(2)[len("client."):]), "userKey": []byte(e.Key.Reveal())},
 		}
 		if err := f.store.Client().Create(ctx, secret); err != nil {
 			t.Fatal(err)
@@ -353,15 +352,15 @@ func TestCopyOfAProvisionersKeyIsKept(t *testing.T) {
 
 	play() // creates the users of generation 1
 
-	copied := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: clusterNS, Name: "copy"}, Data: map[string][]byte{"userKey": []byte(f.ceph.Key(old))}}
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "static"}}
+	copied := &corev1.Secret{Namespace: clusterNS, Name: "copy", Data: map[string][]byte{"userKey": []byte(f.ceph.Key(old))}}
+	pv := &corev1.PersistentVolume{Name: "static"}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{
 		Driver:             "rbd.csi.ceph.com",
 		NodeStageSecretRef: &corev1.SecretReference{Namespace: clusterNS, Name: copied.Name},
 	}
 	attachment := &storagev1.VolumeAttachment{
-		ObjectMeta: metav1.ObjectMeta{Name: "a"},
-		Spec:       storagev1.VolumeAttachmentSpec{NodeName: "n1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}},
+		Name: "a",
+		Spec: storagev1.VolumeAttachmentSpec{NodeName: "n1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}},
 	}
 
 	play(
@@ -404,11 +403,11 @@ func TestMountedKeysAreKept(t *testing.T) {
 	f.ceph.Connect("client.csi-cephfs-provisioner.1", "mon.c")
 
 	// One volume is mounted with the CephFS provisioner's Secret. The plugin pod has the address of the connections.
-	provisionerVolume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "unusual"}}
+	provisionerVolume := &corev1.PersistentVolume{Name: "unusual"}
 	provisionerVolume.Spec.CSI = &corev1.CSIPersistentVolumeSource{NodeStageSecretRef: &corev1.SecretReference{Namespace: clusterNS, Name: "rook-csi-cephfs-provisioner"}}
 	plugin := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: operatorNS, Name: "plugin", Labels: map[string]string{"app": "x.rbd.csi.ceph.com-nodeplugin"}},
-		Spec:       corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "c"}}},
+		Namespace: operatorNS, Name: "plugin", Labels: map[string]string{"app": "x.rbd.csi.ceph.com-nodeplugin"},
+		Spec: corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "c"}}},
 	}
 	created := errors.Join(c.Create(ctx, provisionerVolume), c.Create(ctx, plugin))
 	plugin.Status.PodIP = "192.0.2.9"
@@ -431,12 +430,12 @@ func TestMountedKeysAreKept(t *testing.T) {
 
 	// The connection ends, but a volume is still attached.
 	f.ceph.Connect(oldUser, "")
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+	pv := &corev1.PersistentVolume{Name: "pv"}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{NodeStageSecretRef: &corev1.SecretReference{Namespace: clusterNS, Name: "rook-csi-rbd-node"}}
 	attachment := func() *storagev1.VolumeAttachment {
 		return &storagev1.VolumeAttachment{
-			ObjectMeta: metav1.ObjectMeta{Name: "a"},
-			Spec:       storagev1.VolumeAttachmentSpec{NodeName: "n1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}},
+			Name: "a",
+			Spec: storagev1.VolumeAttachmentSpec{NodeName: "n1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}},
 		}
 	}
 	reconcileAndExpect("pv on n1", c.Create(ctx, pv), c.Create(ctx, attachment()))

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -20,10 +19,10 @@ import (
 func TestMissingDriversAreReported(t *testing.T) {
 	const name = "rbd.csi.ceph.com"
 	class := func(clusterID string) client.Object {
-		return &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "block"}, Provisioner: name, Parameters: map[string]string{"clusterID": clusterID}}
+		return &storagev1.StorageClass{Name: "block", Provisioner: name, Parameters: map[string]string{"clusterID": clusterID}}
 	}
 	registered := func(name string) client.Object {
-		return &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		return &storagev1.CSIDriver{Name: name}
 	}
 	for title, tc := range map[string]struct {
 		objects       []client.Object
@@ -38,7 +37,7 @@ func TestMissingDriversAreReported(t *testing.T) {
 		},
 		"installed": {objects: []client.Object{class(clusterNS), registered(name)}},
 		"failed": {
-			objects:     []client.Object{class(clusterNS), registered(name), &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: operatorNS}}},
+			objects:     []client.Object{class(clusterNS), registered(name), &csiv1.Driver{Name: name, Namespace: operatorNS}},
 			wantProblem: "no ServiceAccount",
 		},
 	} {

@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -56,9 +55,9 @@ type fixture struct {
 
 func cephCluster(ns string) *cephv1.CephCluster {
 	return &cephv1.CephCluster{
-		ObjectMeta: metav1.ObjectMeta{Name: "main", Namespace: ns},
-		Spec:       cephv1.ClusterSpec{CephVersion: cephv1.CephVersionSpec{Image: "ceph:20"}, DataDirHostPath: "/var/lib/rook"},
-		Status:     cephv1.ClusterStatus{CephVersion: &cephv1.ClusterVersion{Image: "ceph:20", Version: "20.2.4-0"}},
+		Name: "main", Namespace: ns,
+		Spec:   cephv1.ClusterSpec{CephVersion: cephv1.CephVersionSpec{Image: "ceph:20"}, DataDirHostPath: "/var/lib/rook"},
+		Status: cephv1.ClusterStatus{CephVersion: &cephv1.ClusterVersion{Image: "ceph:20", Version: "20.2.4-0"}},
 	}
 }
 
@@ -78,7 +77,7 @@ func newFixture(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *f
 	f.ceph.Tick(10) // clients have reconnected since the election
 	f.store, err = kittest.NewStore(testScheme(t), cl,
 		&corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Name: identity.Secret, Namespace: ns},
+			Name: identity.Secret, Namespace: ns,
 			Data: map[string][]byte{
 				"fsid":          []byte(f.ceph.FSID()),
 				"mon-secret":    []byte("m"),
@@ -87,8 +86,8 @@ func newFixture(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *f
 			},
 		},
 		&corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-endpoints", Namespace: ns},
-			Data:       map[string]string{"data": "c=10.0.0.3:6789,a=10.0.0.1:6789,b=10.0.0.2:6789", "maxMonId": "2"},
+			Name: "rook-ceph-mon-endpoints", Namespace: ns,
+			Data: map[string]string{"data": "c=10.0.0.3:6789,a=10.0.0.1:6789,b=10.0.0.2:6789", "maxMonId": "2"},
 		},
 	)
 	if err != nil {

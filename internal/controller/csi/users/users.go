@@ -230,7 +230,7 @@ func ownedSecrets(secrets []corev1.Secret, owner metav1.OwnerReference) []kit.Ob
 	for i := range secrets {
 		s := &secrets[i]
 		if names.OwnedBy(s, owner.Kind, &metav1.ObjectMeta{Name: owner.Name, UID: owner.UID}) {
-			owned = append(owned, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: s.Name, Namespace: s.Namespace, UID: s.UID}})
+			owned = append(owned, &corev1.Secret{Name: s.Name, Namespace: s.Namespace, UID: s.UID})
 		}
 	}
 	return owned

@@ -85,9 +85,9 @@ func (r rotation) disabled() cephv1.CSICephxConfig {
 }
 
 func (r rotation) withPolicy(policy cephv1.CephxKeyRotationPolicy) cephv1.CSICephxConfig {
-	c := cephv1.CSICephxConfig{KeepPriorKeyCountMax: r.keepPrior}
-	c.KeyRotationPolicy = policy
-	c.KeyGeneration = r.generation
+	c := cephv1.CSICephxConfig{KeepPriorKeyCountMax: r.keepPrior,
+		KeyRotationPolicy: policy,
+		KeyGeneration:     r.generation}
 	return c
 }
 

@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
@@ -117,7 +116,7 @@ func Deployment(cluster podspec.Cluster, mgr Mgr, user podspec.User) *appsv1.Dep
 	pod := corev1.PodSpec{
 		ServiceAccountName: App,
 		// The mgr's own modules do not talk to Kubernetes.
-		AutomountServiceAccountToken: ptr.To(false),
+		AutomountServiceAccountToken: new(false),
 		InitContainers:               []corev1.Container{podspec.CopyBin(cluster)},
 		Containers:                   []corev1.Container{container(cluster, daemon, mgr, user)},
 		Volumes:                      podspec.Volumes(cluster, daemon),
@@ -186,13 +185,11 @@ func Services(cluster podspec.Cluster, metricsPort int32, dash *Dashboard, user 
 	selector := map[string]string{"app": App, names.ClusterLabel: cluster.Namespace, names.MgrRoleLabel: "active"}
 	service := func(name, port string, number int32) *corev1.Service {
 		return &corev1.Service{
-			TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
-			ObjectMeta: metav1.ObjectMeta{
-				Name:            name,
-				Namespace:       cluster.Namespace,
-				Labels:          map[string]string{"app": App, names.ClusterLabel: cluster.Namespace},
-				OwnerReferences: []metav1.OwnerReference{cluster.Owner},
-			},
+			APIVersion: "v1", Kind: "Service",
+			Name:            name,
+			Namespace:       cluster.Namespace,
+			Labels:          map[string]string{"app": App, names.ClusterLabel: cluster.Namespace},
+			OwnerReferences: []metav1.OwnerReference{cluster.Owner},
 			Spec: corev1.ServiceSpec{
 				Selector: selector,
 				Ports:    []corev1.ServicePort{{Name: port, Port: number, TargetPort: intstr.FromInt32(number), Protocol: corev1.ProtocolTCP}},
@@ -221,10 +218,10 @@ func Budget(cluster podspec.Cluster, count int) *policyv1.PodDisruptionBudget {
 		return nil
 	}
 	return &policyv1.PodDisruptionBudget{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
-		ObjectMeta: metav1.ObjectMeta{Name: App + "-pdb", Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner}},
+		APIVersion: "policy/v1", Kind: "PodDisruptionBudget",
+		Name: App + "-pdb", Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner},
 		Spec: policyv1.PodDisruptionBudgetSpec{
-			MaxUnavailable: ptr.To(intstr.FromInt(1)),
+			MaxUnavailable: new(intstr.FromInt(1)),
 			Selector:       &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, names.ClusterLabel: cluster.Namespace}},
 		},
 	}

@@ -225,7 +225,7 @@ func TestHasMajorityWithout(t *testing.T) {
 		{in: "ab", out: "cd", id: "d"},
 	} {
 		members := map[string]bool{}
-		for _, id := range strings.Split(c.in, "") {
+		for id := range strings.SplitSeq(c.in, "") {
 			members[id] = true
 		}
 		for _, id := range c.out {

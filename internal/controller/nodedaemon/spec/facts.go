@@ -49,13 +49,11 @@ func FactsJob(cluster podspec.Cluster, image string, user podspec.User) *batchv1
 // FactsMap builds the ConfigMap that stores an image's facts.
 func FactsMap(cluster podspec.Cluster, image string, facts wire.ImageFacts) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name:            FactsApp,
-			Namespace:       cluster.Namespace,
-			Labels:          map[string]string{"app": FactsApp, names.ClusterLabel: cluster.Namespace},
-			OwnerReferences: []metav1.OwnerReference{cluster.Owner},
-		},
-		Data: map[string]string{"image": image, "facts": facts.String()},
+		APIVersion: "v1", Kind: "ConfigMap",
+		Name:            FactsApp,
+		Namespace:       cluster.Namespace,
+		Labels:          map[string]string{"app": FactsApp, names.ClusterLabel: cluster.Namespace},
+		OwnerReferences: []metav1.OwnerReference{cluster.Owner},
+		Data:            map[string]string{"image": image, "facts": facts.String()},
 	}
 }

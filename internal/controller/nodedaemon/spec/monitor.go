@@ -1,7 +1,9 @@
 package spec
 
 import (
+	"maps"
 	"strconv"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -61,9 +63,7 @@ func ServiceMonitor(cluster podspec.Cluster, app, port string, interval *metav1.
 	monitor.SetNamespace(cluster.Namespace)
 
 	all := map[string]string{"team": "rook"}
-	for key, text := range labels {
-		all[key] = text
-	}
+	maps.Copy(all, labels)
 	monitor.SetLabels(all)
 	monitor.SetOwnerReferences([]metav1.OwnerReference{cluster.Owner})
 	return monitor
@@ -81,15 +81,15 @@ func MonitorRef(namespace, name string) *unstructured.Unstructured {
 // promDuration formats a Prometheus duration: whole units, largest first, zeros omitted (older
 // versions reject Go's 1m0s).
 func promDuration(duration time.Duration) string {
-	text := ""
+	var text strings.Builder
 	for _, part := range []struct {
 		unit time.Duration
 		word string
 	}{{time.Hour, "h"}, {time.Minute, "m"}, {time.Second, "s"}, {time.Millisecond, "ms"}} {
 		if count := duration / part.unit; count > 0 {
-			text += strconv.FormatInt(int64(count), 10) + part.word
+			text.WriteString(strconv.FormatInt(int64(count), 10) + part.word)
 			duration -= count * part.unit
 		}
 	}
-	return text
+	return text.String()
 }

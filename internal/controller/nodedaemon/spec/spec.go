@@ -189,7 +189,7 @@ func CephExporter(cluster podspec.Cluster, exporter Exporter, place Place, keyVe
 			podspec.KeyringVolume(ExporterSecret),
 			hostVolume("gateway-sockets", cluster.GatewaySockets()),
 			binVolume(),
-			{Name: "socket-links", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+			{Name: "socket-links", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 		},
 	}
 	return deployment(cluster, daemon, place, pod, user)
@@ -221,7 +221,7 @@ func deployment(cluster podspec.Cluster, daemon podspec.Daemon, place Place, pod
 func confinedSecurityContext(c podspec.Cluster) *corev1.SecurityContext {
 	security := podspec.DaemonSecurityContext(c)
 	if security.Privileged == nil || !*security.Privileged {
-		security.ReadOnlyRootFilesystem = ptr.To(true)
+		security.ReadOnlyRootFilesystem = new(true)
 	}
 	return security
 }
@@ -236,13 +236,13 @@ func env(c podspec.Cluster, args string) []corev1.EnvVar {
 }
 
 func binVolume() corev1.Volume {
-	return corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}
+	return corev1.Volume{Name: podspec.VolumeBin, EmptyDir: &corev1.EmptyDirVolumeSource{}}
 }
 
 func hostVolume(name, path string) corev1.Volume {
 	return corev1.Volume{
-		Name:         name,
-		VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}},
+		Name:     name,
+		HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)},
 	}
 }
 
@@ -293,8 +293,8 @@ func CrashPruner(cluster podspec.Cluster, days uint, user podspec.User) *batchv1
 	podspec.Place(&pod, user.Placement)
 
 	return &batchv1.CronJob{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "batch/v1", Kind: "CronJob"},
-		ObjectMeta: metav1.ObjectMeta{Name: Pruner, Namespace: cluster.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{cluster.Owner}},
+		APIVersion: "batch/v1", Kind: "CronJob",
+		Name: Pruner, Namespace: cluster.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{cluster.Owner},
 		Spec: batchv1.CronJobSpec{
 			Schedule:                   "0 0 * * *",
 			ConcurrencyPolicy:          batchv1.ForbidConcurrent,
@@ -314,8 +314,8 @@ func CrashPruner(cluster podspec.Cluster, days uint, user podspec.User) *batchv1
 func ExporterService(cluster podspec.Cluster, exporter Exporter) *corev1.Service {
 	labels := map[string]string{"app": ExporterApp, names.ClusterLabel: cluster.Namespace}
 	return &corev1.Service{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
-		ObjectMeta: metav1.ObjectMeta{Name: ExporterApp, Namespace: cluster.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{cluster.Owner}},
+		APIVersion: "v1", Kind: "Service",
+		Name: ExporterApp, Namespace: cluster.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{cluster.Owner},
 		Spec: corev1.ServiceSpec{
 			Selector: labels,
 			Ports:    []corev1.ServicePort{{Name: ExporterPort, Port: exporter.Port, TargetPort: intstr.FromInt32(exporter.Port), Protocol: corev1.ProtocolTCP}},

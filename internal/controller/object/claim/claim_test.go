@@ -13,7 +13,6 @@ import (
 	"github.com/ceph/go-ceph/rgw/admin"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -85,7 +84,7 @@ func TestLifecycle(t *testing.T) {
 func TestNoBucketIsCreatedDuringARestore(t *testing.T) {
 	obc := newClaim("app", "delete", "photos")
 	restoring := func(value string) kittest.Act {
-		return change(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Cluster().Namespace, Name: identity.Secret}},
+		return change(&corev1.Secret{Namespace: childtest.Cluster().Namespace, Name: identity.Secret},
 			`{metadata: {annotations: {`+names.RestoringVolumesAnnotation+`: `+value+`}}}`)
 	}
 	fixture(t).Play(t,
@@ -796,7 +795,7 @@ func TestUnreadableRecordMayShareTheBucket(t *testing.T) {
 func TestClaimFollowsRotationOfItsOwner(t *testing.T) {
 	obc := newClaim("app", "delete", "photos", "bucketOwner", "ann")
 	pod := objectstoretest.Secret("team", "pod")
-	ann := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: "ann"}}
+	ann := &cephv1.CephObjectStoreUser{Namespace: childtest.Namespace, Name: "ann"}
 	ann.Spec.Store = objectstoretest.StoreName
 	fixtureWith(t, objectuser.Define).Play(t,
 		create(ann),

@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -83,7 +82,7 @@ func TestCostOfATenant(t *testing.T) {
 	}
 	f.Play(t, childtest.Edit(store, func(s *cephv1.CephObjectStore) { s.Spec.AllowUsersInNamespaces = []string{"team"} }))
 	newUser := func(namespace, name string) kit.Object {
-		u := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		u := &cephv1.CephObjectStoreUser{Namespace: namespace, Name: name}
 		u.Spec.Store = store.Name
 		u.Spec.ClusterNamespace = store.Namespace
 		return u

@@ -11,7 +11,6 @@ import (
 	"github.com/ceph/go-ceph/rgw/admin"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/access"
@@ -70,13 +69,13 @@ func fixtureWith(t testing.TB, others ...objectstoretest.Define) (f *objectstore
 
 func newClass(name string) *storagev1.StorageClass {
 	return &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: "rook-ceph.ceph.rook.io/bucket", Parameters: map[string]string{"objectStoreName": objectstoretest.StoreName},
+		Name: name, Provisioner: "rook-ceph.ceph.rook.io/bucket", Parameters: map[string]string{"objectStoreName": objectstoretest.StoreName},
 	}
 }
 
 // newClaim returns a claim in the namespace "team". config are the keys and values of spec.additionalConfig, in turn.
 func newClaim(name, class, bucket string, config ...string) *bucketClaim {
-	obc := &bucketClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "team", Name: name}}
+	obc := &bucketClaim{Namespace: "team", Name: name}
 	obc.Spec = bucketv1alpha1.ObjectBucketClaimSpec{StorageClassName: class, BucketName: bucket, AdditionalConfig: map[string]string{}}
 	for pair := range slices.Chunk(config, 2) {
 		obc.Spec.AdditionalConfig[pair[0]] = pair[1]
@@ -101,7 +100,7 @@ func addressOf(obc *bucketClaim) kit.Object {
 
 // recordOf names the claim's ObjectBucket.
 func recordOf(obc *bucketClaim) *objectBucket {
-	return &objectBucket{ObjectMeta: metav1.ObjectMeta{Name: "obc-" + obc.Namespace + "-" + obc.Name}}
+	return &objectBucket{Name: "obc-" + obc.Namespace + "-" + obc.Name}
 }
 
 // bound expects the claim to be Bound and Ready.

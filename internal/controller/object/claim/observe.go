@@ -13,7 +13,6 @@ import (
 	"github.com/ceph/go-ceph/rgw/admin"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/ptr"
@@ -249,11 +248,9 @@ func (s state) newObjectBucket() (*objectBucket, error) {
 	}
 
 	return &objectBucket{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:       s.freeName,
-			Finalizers: []string{bucketv1alpha1.Finalizer},
-			Labels:     map[string]string{provisionerLabel: names.LabelValue(s.class.Provisioner)},
-		},
+		Name:       s.freeName,
+		Finalizers: []string{bucketv1alpha1.Finalizer},
+		Labels:     map[string]string{provisionerLabel: names.LabelValue(s.class.Provisioner)},
 		Spec: bucketv1alpha1.ObjectBucketSpec{
 			StorageClassName: s.class.Name,
 			ReclaimPolicy:    new(ptr.Deref(s.class.ReclaimPolicy, corev1.PersistentVolumeReclaimDelete)),

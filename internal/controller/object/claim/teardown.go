@@ -13,7 +13,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/ceph/go-ceph/rgw/admin"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
@@ -89,7 +88,7 @@ func removeFinalizer(obj kit.Object) []kit.Action {
 }
 
 func (s state) deleteObjectBucket() []kit.Action {
-	return append(removeFinalizer(s.storedOB), kit.Delete{Object: &objectBucket{ObjectMeta: metav1.ObjectMeta{Name: s.storedOB.Name, UID: s.storedOB.UID}}})
+	return append(removeFinalizer(s.storedOB), kit.Delete{Object: &objectBucket{Name: s.storedOB.Name, UID: s.storedOB.UID}})
 }
 
 // reclaim plans the next step in releasing the claim's bucket, grant and user. It returns an empty plan if none is left.

@@ -52,7 +52,7 @@ func availability(reason string) kittest.Act {
 func stopped() kittest.Act { return childtest.Gone(&appsv1.Deployment{ObjectMeta: named(app)}) }
 
 func TestLifecycle(t *testing.T) {
-	store := &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: "elsewhere", Name: "store"}}
+	store := &cephv1.CephObjectStore{Namespace: "elsewhere", Name: "store"}
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { return newFixture(t, nil).World },
 		Acts: []kittest.Act{

@@ -49,7 +49,7 @@ func pod(spec *cephv1.CephCOSIDriverSpec, cluster podspec.Cluster) corev1.PodSpe
 	driver.VolumeMounts = append(driver.VolumeMounts, corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true})
 	driver.Resources = spec.Resources
 	driver.StartupProbe = &corev1.Probe{
-		ProbeHandler:  corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{podspec.Bin, "socket", "probe", socket}}},
+		Exec:          &corev1.ExecAction{Command: []string{podspec.Bin, "socket", "probe", socket}},
 		PeriodSeconds: 2, TimeoutSeconds: 5, FailureThreshold: 30,
 	}
 
@@ -83,7 +83,7 @@ func deployment(driver *cephv1.CephCOSIDriver, operator pods.Operator, observed 
 	}
 
 	want := &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: driver.Namespace, Name: driver.Name, Labels: own, OwnerReferences: podspec.ChildOwners("CephCOSIDriver", driver)},
+		Namespace: driver.Namespace, Name: driver.Name, Labels: own, OwnerReferences: podspec.ChildOwners("CephCOSIDriver", driver),
 		Spec: appsv1.DeploymentSpec{
 			Replicas:             new(int32(1)),
 			RevisionHistoryLimit: observed.settings.RevisionHistoryLimit,

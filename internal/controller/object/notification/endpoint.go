@@ -114,7 +114,7 @@ func (c *topics) kafkaURI(ctx context.Context, namespace string, kafka *cephv1.K
 				}
 			}
 			secretsRead = append(secretsRead, cephv1.SecretReference{
-				SecretReference: corev1.SecretReference{Namespace: namespace, Name: ref.Name},
+				Namespace: namespace, Name: ref.Name,
 				UID:             string(lastSecret.UID),
 				ResourceVersion: lastSecret.ResourceVersion,
 			})

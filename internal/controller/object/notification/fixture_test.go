@@ -105,7 +105,7 @@ func bound(name, store, access string) kittest.Act {
 		_, bucketErr := f.Call(ctx, name, "PUT /"+name)
 		obc := claim(name)
 		err := errors.Join(userErr, bucketErr, f.Client.Create(ctx, obc))
-		ob := &bucketv1alpha1.ObjectBucket{ObjectMeta: metav1.ObjectMeta{Name: "obc-team-" + name}, Spec: bucketv1alpha1.ObjectBucketSpec{
+		ob := &bucketv1alpha1.ObjectBucket{Name: "obc-team-" + name, Spec: bucketv1alpha1.ObjectBucketSpec{
 			ClaimRef: &corev1.ObjectReference{UID: obc.UID}, Endpoint: &bucketv1alpha1.Endpoint{BucketName: name},
 			AdditionalState: map[string]string{bucketnames.StateStoreName: store, bucketnames.StateStoreNamespace: childtest.Namespace, bucketnames.StateAccess: access, bucketnames.StateUser: name},
 		}}

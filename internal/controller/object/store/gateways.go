@@ -117,12 +117,13 @@ func (s state) planGateways(cluster access.Cluster) (plan kit.Plan) {
 
 	// The rollout has settled once all pods run the desired template. Until then, whatever the old pods need is kept.
 	settled := step.Wait == nil && len(step.Apply) == 0 && s.deployment != nil && !kube.Skipped(s.deployment)
-	trust := s.Config.Connection.Trust
+	var trust strings.Builder
+	trust.WriteString(s.Config.Connection.Trust)
 	for i := range s.secrets {
 		old := &s.secrets[i]
 		if strings.HasPrefix(old.Name, spec.FilesPrefix(s.Store)) && old.Name != files.Name {
 			// Until the rollout ends, some gateways present an earlier certificate.
-			trust += spec.Certificates(old.Data[spec.CertificateFile])
+			trust.WriteString(spec.Certificates(old.Data[spec.CertificateFile]))
 			if settled {
 				plan.Delete = append(plan.Delete, old)
 			}
@@ -130,7 +131,7 @@ func (s state) planGateways(cluster access.Cluster) (plan kit.Plan) {
 	}
 
 	service := s.planService(settled)
-	plan.Apply = slices.Concat(plan.Apply, s.connectionSecret(trust, service, settled), []kit.Object{service}, step.Apply)
+	plan.Apply = slices.Concat(plan.Apply, s.connectionSecret(trust.String(), service, settled), []kit.Object{service}, step.Apply)
 
 	if cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && s.Store.Spec.Gateway.EffectiveInstances() > 1 {
 		plan.Apply = append(plan.Apply, s.Budget())

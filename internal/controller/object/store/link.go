@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -47,7 +46,7 @@ type link struct {
 }
 
 func (l link) secretName() string {
-	return (&cephv1.CephObjectRealm{ObjectMeta: metav1.ObjectMeta{Name: l.realm}}).KeysSecretName()
+	return (&cephv1.CephObjectRealm{Name: l.realm}).KeysSecretName()
 }
 
 // readLink reads a realm's Secret.

@@ -32,7 +32,7 @@ func intact() kittest.Act {
 
 func TestDependentsBlockDeletion(t *testing.T) {
 	f, store := running(t, "")
-	user := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: "team", Name: "u"}, Spec: cephv1.ObjectStoreUserSpec{Store: store.Name, ClusterNamespace: store.Namespace}}
+	user := &cephv1.CephObjectStoreUser{Namespace: "team", Name: "u", Spec: cephv1.ObjectStoreUserSpec{Store: store.Name, ClusterNamespace: store.Namespace}}
 	user.Status = &cephv1.ObjectStoreUserStatus{Info: map[string]string{child.InfoSecret: user.SecretName()}}
 	zone := &cephv1.CephObjectZone{ObjectMeta: named(store.Name)}
 	claim := &bucketv1alpha1.ObjectBucket{ObjectMeta: named("b"), Spec: bucketv1alpha1.ObjectBucketSpec{
@@ -226,7 +226,7 @@ func TestBucketCreatedDuringDeletion(t *testing.T) {
 // resource names them.
 func TestDataOutlivesTheLastPod(t *testing.T) {
 	f, store := running(t, "")
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "rgw", Labels: spec.Selector(store)}}
+	pod := &corev1.Pod{Name: "rgw", Labels: spec.Selector(store)}
 	guest := newStore("guest", `sharedPools: {metadataPoolName: my-store.rgw.log, dataPoolName: my-store.rgw.buckets.data}`)
 	f.play(
 		childtest.Create(pod),

@@ -150,8 +150,8 @@ func (c *zoneController) contact(ctx context.Context, observed *zoneState, zone 
 func (s zoneState) recordObject(progress zoneProgress) *corev1.ConfigMap {
 	progress.UID = s.zone.UID
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.zone.Namespace, Name: zoneRecord.Of(s.zone.Name).Name(), OwnerReferences: s.owners},
-		Data:       zoneRecord.Data(progress),
+		Namespace: s.zone.Namespace, Name: zoneRecord.Of(s.zone.Name).Name(), OwnerReferences: s.owners,
+		Data: zoneRecord.Data(progress),
 	}
 }
 

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
@@ -30,7 +28,7 @@ const (
 var rootSecret = newSecret(ns, "rook-ceph-object-root-user-team")
 
 func newAccount(name, id string) *cephv1.CephObjectStoreAccount {
-	return &cephv1.CephObjectStoreAccount{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}, Spec: cephv1.ObjectStoreAccountSpec{Store: store.Name, AccountID: id}}
+	return &cephv1.CephObjectStoreAccount{Namespace: ns, Name: name, Spec: cephv1.ObjectStoreAccountSpec{Store: store.Name, AccountID: id}}
 }
 
 // withAccounts is the fixture of tests that need a gateway with accounts.

@@ -115,13 +115,12 @@ type login struct {
 
 // observeLogin reads the RGW user with the given ID, and the Secret with the given name in the namespace of obj.
 func (b base[T]) observeLogin(ctx context.Context, obj T, store *objectstore.Store, id, secret, keyOverlap string) (observed login, err error) {
-	observed = login{store: store.Object, secretName: secret, Credentials: rgwuser.Credentials{
+	observed = login{store: store.Object, secretName: secret,
 		AccessField: "AccessKey",
 		SecretField: "SecretKey",
 		Annotations: obj.GetAnnotations(),
 		Overlap:     keyOverlap,
-		Now:         kit.Now(ctx),
-	}}
+		Now:         kit.Now(ctx)}
 
 	if observed.User, err = store.User(ctx, id); err != nil {
 		return observed, err
@@ -144,16 +143,14 @@ func (l login) checkSecret(owner kit.Object) *kit.Plan {
 // secret returns the Secret without the keys, in Rook's format. label is the key of the label that names owner.
 func (l login) secret(owner kit.Object, label string) *corev1.Secret {
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       owner.GetNamespace(),
-			Name:            l.secretName,
-			OwnerReferences: []metav1.OwnerReference{names.Owner(owner, cephv1.SchemeGroupVersion.WithKind(kit.KindOf(owner)))},
-			Labels: map[string]string{
-				"app":                  "rook-ceph-rgw",
-				names.ClusterLabel:     owner.GetNamespace(),
-				names.ObjectStoreLabel: names.LabelValue(l.store.Name),
-				label:                  names.LabelValue(owner.GetName()),
-			},
+		Namespace:       owner.GetNamespace(),
+		Name:            l.secretName,
+		OwnerReferences: []metav1.OwnerReference{names.Owner(owner, cephv1.SchemeGroupVersion.WithKind(kit.KindOf(owner)))},
+		Labels: map[string]string{
+			"app":                  "rook-ceph-rgw",
+			names.ClusterLabel:     owner.GetNamespace(),
+			names.ObjectStoreLabel: names.LabelValue(l.store.Name),
+			label:                  names.LabelValue(owner.GetName()),
 		},
 		Type: "kubernetes.io/rook",
 		Data: map[string][]byte{"Endpoint": []byte(objectstore.Advertised(l.store).URL())},

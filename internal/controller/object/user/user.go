@@ -312,7 +312,7 @@ func (c users) observeKeys(ctx context.Context, user *cephv1.CephObjectStoreUser
 			}
 			secrets[ref.Name] = secret
 			observed.sources = append(observed.sources, cephv1.SecretReference{
-				SecretReference: corev1.SecretReference{Namespace: user.Namespace, Name: ref.Name},
+				Namespace: user.Namespace, Name: ref.Name,
 				UID:             string(secret.UID),
 				ResourceVersion: secret.ResourceVersion,
 			})

@@ -58,7 +58,7 @@ func ready(obj kit.Object) kittest.Act { return expect(obj, "Ready", kit.ReasonS
 
 // newUser returns a user of the fixture's store. fields are more fields of its spec, in YAML.
 func newUser(namespace, name, fields string) *cephv1.CephObjectStoreUser {
-	u := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	u := &cephv1.CephObjectStoreUser{Namespace: namespace, Name: name}
 	u.Spec.Store = store.Name
 	u.Spec.ClusterNamespace = ns
 	if err := yaml.UnmarshalStrict([]byte("{"+fields+"}"), &u.Spec); err != nil {
@@ -329,7 +329,7 @@ func TestUserCost(t *testing.T) {
 // the Secret at once. While a bucket blocks the deletion, the Secret must return with the same key.
 func TestBlockedUserOfATenantKeepsItsKey(t *testing.T) {
 	user := newUser("team-a", "ann", "")
-	anchor := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: user.Namespace, Name: names.Anchor("CephObjectStoreUser", user.Name)}}
+	anchor := &corev1.ConfigMap{Namespace: user.Namespace, Name: names.Anchor("CephObjectStoreUser", user.Name)}
 	foreground := kittest.Act{Name: "delete in the foreground", Do: func(ctx context.Context, w *kittest.World) error {
 		return w.Env.Client.Delete(ctx, user.DeepCopy(), client.PropagationPolicy(metav1.DeletePropagationForeground))
 	}}

@@ -112,7 +112,7 @@ func TestReport(t *testing.T) {
 			verdicts: map[string]verdict{"V_M_Z1": failed},
 			want: cephv1.DiskHealth{Failing: []cephv1.FailingDisk{{
 				OSDs: []int{2}, Node: "n", DeviceID: "V_M_Z1", SMARTFailed: true,
-				OSDDisk: cephv1.OSDDisk{Serial: "V_M_Z1", Path: "/dev/disk/by-path/sas-2", Slot: `"2" of enclosure e`},
+				Serial: "V_M_Z1", Path: "/dev/disk/by-path/sas-2", Slot: `"2" of enclosure e`,
 			}}},
 		},
 		"a crash that names no device names a disk only if the OSD has no other": {

@@ -53,7 +53,7 @@ func erase(update change) kit.Action {
 	controllerutil.RemoveFinalizer(update.secret, names.DisasterProtectionFinalizer)
 
 	// The Secret may hold the only copy of the key, so the API server must confirm first that its PVC and OSD are gone.
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: update.secret.Namespace, Name: update.secret.Name, UID: update.secret.UID}}
+	secret := &corev1.Secret{Namespace: update.secret.Namespace, Name: update.secret.Name, UID: update.secret.UID}
 	steps := []kit.Action{update, kit.Delete{Object: secret, IgnoreSkipLabel: true}}
 	return kit.Confirmed{Check: volumeGone(update.pvc), Then: kit.Sequence{What: update.String(), Steps: steps}}
 }

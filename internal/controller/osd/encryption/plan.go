@@ -199,7 +199,7 @@ func (p *planner) report(key *key, reason, message string) {
 
 // removeCronJob deletes a CronJob of Rook. It remains until its pods, which change keys, are gone.
 func removeCronJob(cronJob *batchv1.CronJob) kit.Action {
-	ref := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: cronJob.Namespace, Name: cronJob.Name, UID: cronJob.UID}}
+	ref := &batchv1.CronJob{Namespace: cronJob.Namespace, Name: cronJob.Name, UID: cronJob.UID}
 	return kit.Delete{Object: ref, Propagation: metav1.DeletePropagationForeground}
 }
 

@@ -31,7 +31,7 @@ const retryAfter = 5 * time.Minute
 // change returns an action that runs op, which may be nil, and then saves record in the key's Secret. The same write brings the
 // Secret's labels, annotations and finalizer up to date. what describes the action, and is followed by "the key of PVC ...".
 func (p *planner) change(key *key, record osdkey.Record, what string, op operation) change {
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: p.cluster.Namespace, Name: osdkey.SecretName(key.PVC)}, Type: "kubernetes.io/rook"}
+	secret := &corev1.Secret{Namespace: p.cluster.Namespace, Name: osdkey.SecretName(key.PVC), Type: "kubernetes.io/rook"}
 	if key.Secret != nil {
 		secret = key.Secret.DeepCopy()
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 
@@ -98,9 +97,9 @@ func world(t testing.TB) (*kittest.World, *cephtest.Cluster) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-" + strconv.Itoa(osd), Namespace: ns, Labels: map[string]string{"app": spec.App, names.OSDIDLabel: strconv.Itoa(osd)}, Annotations: map[string]string{names.OSDRecordAnnotation: string(record)}}}
+		d := &appsv1.Deployment{Name: "rook-ceph-osd-" + strconv.Itoa(osd), Namespace: ns, Labels: map[string]string{"app": spec.App, names.OSDIDLabel: strconv.Itoa(osd)}, Annotations: map[string]string{names.OSDRecordAnnotation: string(record)}}
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: host}
-		objs = append(objs, d, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: host, Labels: map[string]string{corev1.LabelHostname: host}}})
+		objs = append(objs, d, &corev1.Node{Name: host, Labels: map[string]string{corev1.LabelHostname: host}})
 	}
 	for _, o := range objs {
 		if err := c.Create(t.Context(), o); err != nil {
@@ -130,7 +129,7 @@ func TestLifecycle(t *testing.T) {
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { w, _ := world(t); return w },
 		Acts: []kittest.Act{{Name: "create", Do: func(ctx context.Context, w *kittest.World) error {
-			cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "my", Namespace: ns}, Spec: cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{
+			cl := &cephv1.CephCluster{Name: "my", Namespace: ns, Spec: cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{
 				UseAllNodes: true, AllowDeviceClassUpdate: true, Config: map[string]string{"deviceClass": "fast", "primaryAffinity": "0.25"},
 			}}}
 			if err := w.Env.Client.Create(ctx, cl); err != nil {

@@ -7,14 +7,13 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 )
 
 // disk returns a node's report of a disk that holds an OSD.
 func disk(id int, uuid, node string) reports.Record {
-	return reports.Record{OSD: wire.OSD{ID: id, UUID: uuid, Mode: "raw"}, Node: node, Host: node}
+	return reports.Record{ID: id, UUID: uuid, Mode: "raw", Node: node, Host: node}
 }
 
 // facts is the input of a test case. Known is the OSD map, Records has the disks that nodes report, and Live the Deployments.
@@ -41,7 +40,7 @@ func (f facts) decide() []Decision {
 }
 
 // madeFor returns the record on a Deployment that was created for the disk with this UUID.
-func madeFor(uuid string) reports.Record { return reports.Record{OSD: wire.OSD{UUID: uuid}} }
+func madeFor(uuid string) reports.Record { return reports.Record{UUID: uuid} }
 
 // All cases are about osd.5. Unless a case says otherwise, Ceph knows it by the UUID "new". wantText is a part of Decision.Why.
 func TestDecide(t *testing.T) {

@@ -515,7 +515,7 @@ func deleteOldPVC(b *builder) kit.Action {
 
 	var steps []kit.Action
 	for _, pod := range b.observed.EndedPods {
-		steps = append(steps, kit.Delete{Object: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}}})
+		steps = append(steps, kit.Delete{Object: &corev1.Pod{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}})
 	}
 	return kit.Sequence{What: deletion.String(), Steps: append(steps, deletion)}
 }
@@ -559,11 +559,11 @@ func siblingsSuffix(set *plan.Set, id int) string {
 		return ""
 	}
 
-	list := ""
+	var list strings.Builder
 	for _, member := range set.Members {
 		if member.ID != id {
-			list += fmt.Sprintf(", osd.%d", member.ID)
+			list.WriteString(fmt.Sprintf(", osd.%d", member.ID))
 		}
 	}
-	return ", together with " + list[2:]
+	return ", together with " + list.String()[2:]
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/guard"
@@ -36,7 +35,7 @@ func savedBy(t *testing.T, result kit.Plan) *plan.SavedState {
 
 // Every event goes to both the Deployment, for the user, and the CephCluster, for monitoring.
 func TestEventsAreOnBothObjects(t *testing.T) {
-	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), UID: "uid", ResourceVersion: "1"}}
+	deployment := &appsv1.Deployment{Namespace: "ns", Name: spec.Name(5), UID: "uid", ResourceVersion: "1"}
 	saved := plan.SavedState{
 		UUID:    "u",
 		Node:    "n1",
@@ -122,7 +121,7 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 
 // The time of the first refusal is recorded and not updated.
 func TestRefusalTimestamp(t *testing.T) {
-	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
+	deployment := &appsv1.Deployment{Namespace: "ns", Name: spec.Name(5)}
 	for earlierRefusal, wantRecorded := range map[string]bool{"": true, "InsufficientCapacity: another": false} {
 		observed := observe.Observed{
 			Deployment: deployment,

@@ -136,9 +136,9 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	stored := observed.Adoption.Stored
 	if stored == nil {
 		plan.Create = []kit.Object{&corev1.ConfigMap{
-			TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-			ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: AdoptionRecord.Name(), OwnerReferences: []metav1.OwnerReference{observed.Cluster.Owner}},
-			Data:       AdoptionRecord.Data(next),
+			APIVersion: "v1", Kind: "ConfigMap",
+			Namespace: cl.Namespace, Name: AdoptionRecord.Name(), OwnerReferences: []metav1.OwnerReference{observed.Cluster.Owner},
+			Data: AdoptionRecord.Data(next),
 		}}
 	} else if changed {
 		plan.Do = []kit.Action{kit.Edit("recording the disks that need consent", stored, func(cm *corev1.ConfigMap) { cm.Data = AdoptionRecord.Data(next) })}

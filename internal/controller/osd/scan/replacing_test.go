@@ -7,7 +7,6 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -21,7 +20,7 @@ import (
 // problems on the node are reported as part of the replacement.
 func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 	now := time.Unix(1790000000, 0)
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	cl := &cephv1.CephCluster{Namespace: "ns", Name: "c"}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "i", Version: "20.2.4-0"}
 	node := selection.Node{Name: "n1", Host: "n1", Index: -1}
 	slot := wire.Pending{OSD: 3, UUID: "u3", Old: wire.Disk{Serial: "S1", ByID: "/dev/disk/by-id/ata-X_S1", ByPath: "/dev/disk/by-path/ata-1"}}
@@ -88,7 +87,7 @@ func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 
 // A replacement waits for a disk on a node that the spec does not select, because of a taint or because it is not listed.
 func TestReplacementOnUnselectedNodeIsReported(t *testing.T) {
-	nodes := []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}}
+	nodes := []corev1.Node{{Name: "n1"}}
 	nodes[0].Spec.Taints = []corev1.Taint{{Key: "t", Effect: corev1.TaintEffectPreferNoSchedule}}
 	for allNodes, want := range map[bool]string{true: "PreferNoSchedule is not tolerated", false: "does not list it"} {
 		cl := &cephv1.CephCluster{}

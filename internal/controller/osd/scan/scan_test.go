@@ -21,7 +21,7 @@ import (
 // A blocked prepare Job reports its pod's reason. A slow one reports its start time and deadline.
 func TestStuckPrepareJob(t *testing.T) {
 	now := time.Unix(1790000000, 0)
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	cl := &cephv1.CephCluster{Namespace: "ns", Name: "c"}
 	node := selection.Node{Name: "n1", Host: "n1"}
 	observed := Observed{
 		Now: now, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"},
@@ -62,7 +62,7 @@ func TestStuckPrepareJob(t *testing.T) {
 	}
 	cl.Spec.Annotations = nil
 	observed.Pods = map[string][]corev1.Pod{"n1": {{
-		ObjectMeta: metav1.ObjectMeta{Name: "x", OwnerReferences: []metav1.OwnerReference{{UID: job.UID}}},
+		Name: "x", OwnerReferences: []metav1.OwnerReference{{UID: job.UID}},
 		Status: corev1.PodStatus{Conditions: []corev1.PodCondition{
 			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "none"},
 		}},
@@ -78,8 +78,8 @@ func TestStuckPrepareJob(t *testing.T) {
 
 // A device in the spec that does not exist is reported with its field path.
 func TestMissingDevice(t *testing.T) {
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
-	cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "n1", Selection: cephv1.Selection{Devices: []cephv1.Device{{Name: "/dev/nowhere"}}}}}
+	cl := &cephv1.CephCluster{Namespace: "ns", Name: "c"}
+	cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "n1", Devices: []cephv1.Device{{Name: "/dev/nowhere"}}}}
 	node := selection.Node{Name: "n1", Host: "n1"}
 	observed := Observed{Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}}
 	var plan kit.Plan
@@ -87,8 +87,8 @@ func TestMissingDevice(t *testing.T) {
 		t.Fatalf("plan = %s, %v; want one new Job", plan, err)
 	}
 	observed.Reports["n1"] = ReadReport(&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{names.RequestLabel: plan.Create[0].GetLabels()[names.RequestLabel]}},
-		Data:       map[string]string{"status": `{"status":"completed"}`, "problems": "[]", "devices": `[{"path":"/dev/sdb","reason":"NotSelected"},{"path":"/dev/nowhere","reason":"NoSuchDevice"}]`},
+		Labels: map[string]string{names.RequestLabel: plan.Create[0].GetLabels()[names.RequestLabel]},
+		Data:   map[string]string{"status": `{"status":"completed"}`, "problems": "[]", "devices": `[{"path":"/dev/sdb","reason":"NotSelected"},{"path":"/dev/nowhere","reason":"NoSuchDevice"}]`},
 	})
 	plan = kit.Plan{}
 	state, why, err := planNode(cl, observed, node, &plan)
@@ -100,12 +100,12 @@ func TestMissingDevice(t *testing.T) {
 // A machine reinstalled under the same name is rescanned. No Job is created while a node cannot
 // accept pods.
 func TestReinstalledNodeIsRescanned(t *testing.T) {
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	cl := &cephv1.CephCluster{Namespace: "ns", Name: "c"}
 	cl.Spec.Storage.UseAllNodes = true
 	observed := Observed{Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}}
 	reconcile := func(machine string, cordoned bool) (nodeState, []kit.Object) {
 		t.Helper()
-		n := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}, Spec: corev1.NodeSpec{Unschedulable: cordoned}}
+		n := corev1.Node{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}, Spec: corev1.NodeSpec{Unschedulable: cordoned}}
 		n.Status.NodeInfo.MachineID = machine
 		observed.Resolved = selection.Resolve(&cl.Spec, []corev1.Node{n}, corev1.LabelHostname)
 		var p kit.Plan
@@ -315,8 +315,8 @@ func TestJobThatHasReportedIsReplaced(t *testing.T) {
 			report.State = "completed"
 			done := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{FinishedAt: now}}
 			observed.Pods = map[string][]corev1.Pod{"n1": {{
-				ObjectMeta: metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{{UID: job.UID}}},
-				Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "proxy"}, {Name: "provision", State: done}}},
+				OwnerReferences: []metav1.OwnerReference{{UID: job.UID}},
+				Status:          corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "proxy"}, {Name: "provision", State: done}}},
 			}}}
 		}
 		observed.Jobs = map[string]*batchv1.Job{"n1": job}

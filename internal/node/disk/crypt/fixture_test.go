@@ -60,7 +60,7 @@ func newFormattedFixture(t *testing.T) luksFixture {
 	t.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin")
 	needs.Program(t, "cryptsetup")
 
-	f := luksFixture{Host: Host{Root: t.TempDir(), Run: run.Exec{}}, t: t, volumes: []Volume{{"data", "block", "/dev/sda"}, {strings.Repeat("m", 60), "db", "/dev/sdb"}}}
+	f := luksFixture{Root: t.TempDir(), Run: run.Exec{}, t: t, volumes: []Volume{{"data", "block", "/dev/sda"}, {strings.Repeat("m", 60), "db", "/dev/sdb"}}}
 	for _, key := range []string{wire.CurrentKey, wire.NextKey, "recovery"} {
 		f.write(wire.LUKSKeyDir+"/"+key, "the "+key+" key")
 	}

@@ -330,7 +330,7 @@ func foundFrom(osdLabel label.Label, dev device.Device) device.Found {
 	}
 
 	return device.Found{
-		OSD:  device.OSD{ID: osdLabel.ID, UUID: osdLabel.UUID, FSID: osdLabel.FSID, Role: role},
+		ID: osdLabel.ID, UUID: osdLabel.UUID, FSID: osdLabel.FSID, Role: role,
 		Path: dev.Path, Mode: "raw", LabelSize: osdLabel.Size, DeviceSize: dev.Size,
 	}
 }

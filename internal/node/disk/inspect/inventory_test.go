@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -131,9 +132,7 @@ func newRoot(t *testing.T, content []byte, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	all := map[string]string{"dev/sdb": string(content), "sys/class/block/sdb/holders/.": ""}
-	for k, v := range files {
-		all[k] = v
-	}
+	maps.Copy(all, files)
 
 	for name, data := range all {
 		p := filepath.Join(dir, name)

@@ -106,7 +106,7 @@ func Found(lvs []LV) []device.Found {
 		}
 
 		found = append(found, device.Found{
-			OSD:  device.OSD{ID: lv.OSD(), UUID: lv.OSDUUID(), FSID: lv.Tags["ceph.cluster_fsid"], Role: role},
+			ID: lv.OSD(), UUID: lv.OSDUUID(), FSID: lv.Tags["ceph.cluster_fsid"], Role: role,
 			Path: lv.Path, Mode: "lvm", Encrypted: lv.Tags["ceph.encrypted"] == "1", DeviceClass: class,
 			VG: lv.VG, LV: lv.Name, LVUUID: lv.UUID, LVSize: lv.Size, Devices: slices.Sorted(slices.Values(lv.Devices)),
 			Partitions: partitions,

@@ -104,7 +104,7 @@ func TestFoundLikeCephVolume(t *testing.T) {
 				t.Fatal(err)
 			}
 			want = append(want, device.Found{
-				OSD:  device.OSD{ID: id, UUID: p.Tags["ceph.osd_fsid"], FSID: p.Tags["ceph.cluster_fsid"], Role: device.Role(p.Type)},
+				ID: id, UUID: p.Tags["ceph.osd_fsid"], FSID: p.Tags["ceph.cluster_fsid"], Role: device.Role(p.Type),
 				Path: p.Path, Mode: "lvm", Encrypted: p.Tags["ceph.encrypted"] == "1", DeviceClass: p.Tags["ceph.crush_device_class"],
 				VG: p.VG, LV: p.LV, LVUUID: p.UUID, LVSize: size, Devices: p.Devices,
 			})
@@ -136,10 +136,10 @@ func TestFound(t *testing.T) {
 		{VG: "a", Name: "unknown", Tags: map[string]string{"ceph.osd_id": "3", "ceph.osd_fsid": "x", "ceph.type": "journal"}},
 	}
 	want := []device.Found{
-		{OSD: device.OSD{ID: 1, UUID: "o", Role: device.RoleWAL}, Mode: "lvm", VG: "fast", LV: "old"},
-		{OSD: device.OSD{ID: 2, UUID: "u", FSID: "f", Role: device.RoleBlock}, Path: "/dev/vg/b", Mode: "lvm", Encrypted: true, DeviceClass: "ssd", VG: "vg", LV: "b", LVUUID: "L1", LVSize: 5, Devices: []string{"/dev/sdb", "/dev/sdc"},
+		{ID: 1, UUID: "o", Role: device.RoleWAL, Mode: "lvm", VG: "fast", LV: "old"},
+		{ID: 2, UUID: "u", FSID: "f", Role: device.RoleBlock, Path: "/dev/vg/b", Mode: "lvm", Encrypted: true, DeviceClass: "ssd", VG: "vg", LV: "b", LVUUID: "L1", LVSize: 5, Devices: []string{"/dev/sdb", "/dev/sdc"},
 			Partitions: map[device.Role]string{device.RoleWAL: "0f1e2d3c-0000-4000-8000-000000000001"}},
-		{OSD: device.OSD{ID: 2, UUID: "u", FSID: "f", Role: device.RoleDB}, Path: "/dev/fast/d", Mode: "lvm", VG: "fast", LV: "d", LVUUID: "L2"},
+		{ID: 2, UUID: "u", FSID: "f", Role: device.RoleDB, Path: "/dev/fast/d", Mode: "lvm", VG: "fast", LV: "d", LVUUID: "L2"},
 	}
 	if diff := cmp.Diff(want, Found(lvs)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -67,7 +67,7 @@ func must(t *testing.T, err error) {
 
 // newMon returns mon a of the cluster "ours", with a store whose content is "old".
 func newMon(t *testing.T, f *fakeTools) Mon {
-	m := Mon{Dir: t.TempDir(), Runner: f, MonStore: wire.MonStore{ID: "a", FSID: "ours"}}
+	m := Mon{Dir: t.TempDir(), Runner: f, ID: "a", FSID: "ours"}
 	must(t, setStore(m.Dir, "old"))
 	return m
 }

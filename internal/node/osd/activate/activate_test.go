@@ -72,7 +72,7 @@ func (n rawNode) Scan(context.Context) (inspect.Result, error) {
 // A raw OSD starts without running any program, and so also while no mon answers. Only a grown disk needs a program.
 func TestRaw(t *testing.T) {
 	n := newNode(t)
-	disk := device.Found{OSD: device.OSD{ID: 2, UUID: uuid, FSID: fsid, Role: device.RoleBlock}, Mode: "raw", Path: "/dev/ceph-data/osd-block", LabelSize: 5, DeviceSize: 5}
+	disk := device.Found{ID: 2, UUID: uuid, FSID: fsid, Role: device.RoleBlock, Mode: "raw", Path: "/dev/ceph-data/osd-block", LabelSize: 5, DeviceSize: 5}
 	req := n.request()
 	req.Mode = "raw"
 	for range 2 {

@@ -79,7 +79,7 @@ func (n *node) request() Request {
 func (n *node) Scan(context.Context) (inspect.Result, error) {
 	part := func(uuid, fsid string, id int, role device.Role, vg, lv string) device.Found {
 		return device.Found{
-			OSD: device.OSD{ID: id, UUID: uuid, FSID: fsid, Role: role}, Mode: "lvm", Path: "/dev/" + vg + "/" + lv,
+			ID: id, UUID: uuid, FSID: fsid, Role: role, Mode: "lvm", Path: "/dev/" + vg + "/" + lv,
 			VG: vg, LV: lv, LVUUID: "L-" + string(role), Encrypted: n.encrypted, Devices: []string{"/dev/" + vg + "-disk"},
 		}
 	}

@@ -38,7 +38,7 @@ func TestRawOSDIsSoughtOnItsRecordedDiskFirst(t *testing.T) {
 		if len(only) > 0 && !slices.ContainsFunc(only, disk.Matches) {
 			return inspect.Result{}
 		}
-		found := device.Found{OSD: device.OSD{ID: 2, UUID: uuid, FSID: fsid, Role: device.RoleBlock}, Mode: "raw", Path: disk.Path}
+		found := device.Found{ID: 2, UUID: uuid, FSID: fsid, Role: device.RoleBlock, Mode: "raw", Path: disk.Path}
 		found.LabelSize, found.DeviceSize = 8<<30, 8<<30+512
 		return inspect.Result{Devices: []device.Device{disk}, Found: []device.Found{found}}
 	})

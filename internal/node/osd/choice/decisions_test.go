@@ -18,7 +18,7 @@ func TestChooseDecisions(t *testing.T) {
 		sda, sdb device.Device
 	}
 	decisiontest.Run(t, "testdata/choose.txt", decisiontest.Table[node]{
-		New: func() *node { return &node{Facts: Facts{FSID: "ours"}, sda: blank("sda"), sdb: blank("sdb")} },
+		New: func() *node { return &node{FSID: "ours", sda: blank("sda"), sdb: blank("sdb")} },
 		Decide: func(n *node) string {
 			sel, err := Compile(n.Spec)
 			if err != nil {

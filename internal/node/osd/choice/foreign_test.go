@@ -112,7 +112,7 @@ func TestTaggedVolumeOnUnknownDisksIsKept(t *testing.T) {
 	}
 	osd := device.OSD{UUID: "a", FSID: "old", Role: device.RoleBlock}
 	thin := device.Found{OSD: osd, Path: "/dev/vg/lv", Mode: "lvm"}
-	database := device.Found{OSD: device.OSD{UUID: "a", Role: device.RoleDB, FSID: "old"}, Path: "/dev/sdb", Mode: "raw"}
+	database := device.Found{UUID: "a", Role: device.RoleDB, FSID: "old", Path: "/dev/sdb", Mode: "raw"}
 	for name, tc := range map[string]struct {
 		found []device.Found
 		want  int

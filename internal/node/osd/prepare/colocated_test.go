@@ -101,10 +101,10 @@ func TestDatabaseOutsideLVM(t *testing.T) {
 		{Name: "sdb", Path: "/dev/sdb", Type: device.Disk}, {Name: "nvme0n1p3", Path: "/dev/nvme0n1p3", Type: device.Partition, Links: []string{"/dev/disk/by-partuuid/aaaa"}, Serial: "FAST"},
 		{Name: "dm-7", Path: "/dev/mapper/x", Type: device.Crypt},
 	}
-	data := device.Found{OSD: device.OSD{ID: 1, UUID: "u1", FSID: "f", Role: device.RoleBlock}, Path: "/dev/v/a", Mode: "lvm", VG: "v", LV: "a", Devices: []string{"/dev/sdb"}}
+	data := device.Found{ID: 1, UUID: "u1", FSID: "f", Role: device.RoleBlock, Path: "/dev/v/a", Mode: "lvm", VG: "v", LV: "a", Devices: []string{"/dev/sdb"}}
 	tagged := data
 	tagged.Partitions = map[device.Role]string{device.RoleDB: "AAAA"}
-	labelled := device.Found{OSD: device.OSD{ID: -1, UUID: "u1", Role: device.RoleDB}, Path: "/dev/nvme0n1p3", Mode: "raw"}
+	labelled := device.Found{ID: -1, UUID: "u1", Role: device.RoleDB, Path: "/dev/nvme0n1p3", Mode: "raw"}
 	ofOtherOSD, inMapping := labelled, labelled
 	ofOtherOSD.UUID, inMapping.Path = "u2", "/dev/mapper/x"
 	for _, c := range []struct {

@@ -122,7 +122,7 @@ func TestReplacedOSDResultsDifferByUUID(t *testing.T) {
 	part := func(id int, uuid string, role device.Role, vg, disk string) device.Found {
 		lv := "osd-" + string(role) + "-" + uuid
 		return device.Found{
-			OSD: device.OSD{ID: id, UUID: uuid, FSID: fsid, Role: role}, Path: "/dev/" + vg + "/" + lv, Mode: "lvm", Encrypted: true,
+			ID: id, UUID: uuid, FSID: fsid, Role: role, Path: "/dev/" + vg + "/" + lv, Mode: "lvm", Encrypted: true,
 			VG: vg, LV: lv, LVUUID: "L-" + uuid, LVSize: 2 << 30, Devices: []string{disk},
 		}
 	}
@@ -163,10 +163,10 @@ func TestReplacedOSDResultsDifferByUUID(t *testing.T) {
 // The four devices are of another cluster, without an id, without a cluster, and a DB without its data.
 func TestResultsOmitUnverifiedOSDs(t *testing.T) {
 	found := []device.Found{
-		{OSD: device.OSD{ID: 1, UUID: "a", FSID: "other", Role: device.RoleBlock}, Path: "/dev/sdb", Mode: "raw"},
-		{OSD: device.OSD{ID: -1, UUID: "b", FSID: "ours", Role: device.RoleBlock}, Path: "/dev/sdc", Mode: "raw"},
-		{OSD: device.OSD{ID: 2, UUID: "c", Role: device.RoleBlock}, Path: "/dev/sdd", Mode: "raw"},
-		{OSD: device.OSD{ID: 3, UUID: "d", FSID: "ours", Role: device.RoleDB}, Path: "/dev/sde", Mode: "raw"},
+		{ID: 1, UUID: "a", FSID: "other", Role: device.RoleBlock, Path: "/dev/sdb", Mode: "raw"},
+		{ID: -1, UUID: "b", FSID: "ours", Role: device.RoleBlock, Path: "/dev/sdc", Mode: "raw"},
+		{ID: 2, UUID: "c", Role: device.RoleBlock, Path: "/dev/sdd", Mode: "raw"},
+		{ID: 3, UUID: "d", FSID: "ours", Role: device.RoleDB, Path: "/dev/sde", Mode: "raw"},
 	}
 	osds, skipped := Results(found, nil, "ours")
 	if len(osds) != 0 {

@@ -62,10 +62,10 @@ func Results(found []device.Found, devices []device.Device, fsid string) (osds [
 		// the tags of the data LV.
 		metadataPart := func(role device.Role) *wire.Part {
 			if part, ok := byRole[role]; ok {
-				return ptr(describePart(part, devices, ours))
+				return new(describePart(part, devices, ours))
 			}
 			if partUUID := data.Partitions[role]; partUUID != "" {
-				return ptr(describePart(device.Found{Path: "/dev/disk/by-partuuid/" + strings.ToLower(partUUID)}, devices, ours))
+				return new(describePart(device.Found{Path: "/dev/disk/by-partuuid/" + strings.ToLower(partUUID)}, devices, ours))
 			}
 			return nil
 		}
@@ -94,7 +94,8 @@ func Survey(found []device.Found, devices []device.Device, fsid string) (all []w
 	return all
 }
 
-func ptr(p wire.Part) *wire.Part { return &p }
+//go:fix inline
+func ptr(p wire.Part) *wire.Part { return new(p) }
 
 func rolesOf(p map[device.Role]device.Found) string {
 	var roles []string

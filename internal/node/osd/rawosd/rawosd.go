@@ -131,8 +131,7 @@ func (m *Maker) Make(ctx context.Context, dev device.Device, class string) error
 	// The failure may be that the Job is terminating, so the rollback gets a context of its own.
 	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 	defer cancel()
-	var notBlank *NotBlankError
-	if errors.As(err, &notBlank) {
+	if _, ok := errors.AsType[*NotBlankError](err); ok {
 		// Nothing was written, so the device's contents are irrelevant to the rollback.
 		return errors.Join(err, m.undoRegistration(undo, attempt))
 	}

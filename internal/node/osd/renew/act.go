@@ -198,8 +198,7 @@ func (j *job) prepare(ctx context.Context, planned plan) error {
 		var random [8]byte
 		_, _ = rand.Read(random[:]) // never fails: crypto/rand ends the program instead
 		err := j.node.Renew(ctx, planned.disk, j.req.OSD, volume.AttemptUUID(random, j.req.FSID, j.req.OldUUID), j.req.DeviceClass)
-		var notBlank *rawosd.NotBlankError
-		if errors.As(err, &notBlank) {
+		if _, ok := errors.AsType[*rawosd.NotBlankError](err); ok {
 			return refuse(wire.DiskInUse, "%w", err)
 		}
 		return err

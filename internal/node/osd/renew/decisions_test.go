@@ -34,7 +34,7 @@ func TestDecisions(t *testing.T) {
 	}
 	decisiontest.Run(t, "testdata/decide.txt", decisiontest.Table[state]{
 		New: func() *state {
-			return &state{facts: facts{slot: wire.SlotDestroyed, live: map[string]bool{siblingUUID: true}}, Req: requestFor(lvmLayout)}
+			return &state{slot: wire.SlotDestroyed, live: map[string]bool{siblingUUID: true}, Req: requestFor(lvmLayout)}
 		},
 		Names: tableNames(),
 		Decide: func(s *state) string {

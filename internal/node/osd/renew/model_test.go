@@ -199,7 +199,7 @@ func (w *world) Scan(context.Context) (inspect.Result, error) {
 	var found []device.Found
 	for p, head := range w.raw {
 		if l, err := label.Parse(head); err == nil {
-			found = append(found, device.Found{OSD: device.OSD{ID: l.ID, UUID: l.UUID, FSID: l.FSID, Role: device.RoleBlock}, Path: p, Mode: "raw"})
+			found = append(found, device.Found{ID: l.ID, UUID: l.UUID, FSID: l.FSID, Role: device.RoleBlock, Path: p, Mode: "raw"})
 		}
 	}
 	for full, l := range w.lvs {
@@ -209,7 +209,7 @@ func (w *world) Scan(context.Context) (inspect.Result, error) {
 		}
 		vg, name, _ := strings.Cut(full, "/")
 		found = append(found, device.Found{
-			OSD: device.OSD{ID: id, UUID: l.tags["ceph.osd_fsid"], FSID: fsid, Role: device.Role(l.tags["ceph.type"])}, Path: "/dev/" + full, Mode: "lvm",
+			ID: id, UUID: l.tags["ceph.osd_fsid"], FSID: fsid, Role: device.Role(l.tags["ceph.type"]), Path: "/dev/" + full, Mode: "lvm",
 			Encrypted: l.tags["ceph.encrypted"] == "1", VG: vg, LV: name, LVUUID: l.uuid, LVSize: l.size, Devices: []string{l.dev},
 		})
 	}
@@ -221,7 +221,7 @@ func (w *world) Scan(context.Context) (inspect.Result, error) {
 		}
 		if id, err := strconv.Atoi(l.tags["ceph.osd_id"]); err == nil && l.tags["ceph.type"] == "block" {
 			found = slices.Insert(found, 0, device.Found{
-				OSD: device.OSD{ID: id, UUID: l.tags["ceph.osd_fsid"], FSID: fsid, Role: device.RoleBlock}, Path: "/dev/mapper/" + name, Mode: "raw",
+				ID: id, UUID: l.tags["ceph.osd_fsid"], FSID: fsid, Role: device.RoleBlock, Path: "/dev/mapper/" + name, Mode: "raw",
 			})
 		}
 	}

@@ -54,7 +54,7 @@ type Filter struct {
 // ignored unless includeLoop is set.
 func NewFilter(patterns string, includeLoop bool) (Filter, error) {
 	filter := Filter{includeLoop: includeLoop}
-	for _, pattern := range strings.Split(patterns, ",") {
+	for pattern := range strings.SplitSeq(patterns, ",") {
 		pattern = strings.TrimSpace(pattern)
 		if pattern == "" {
 			continue

@@ -92,10 +92,9 @@ func start(t *testing.T, cause string, restartLimit time.Duration) fixture {
 
 	dir := t.TempDir()
 	var log bytes.Buffer
-	f := fixture{T: t, dir: dir, Server: Server{
+	f := fixture{T: t, dir: dir,
 		Command: []string{os.Args[0], fakeArgument, dir, address}, Address: address, MissingFile: filepath.Join(dir, "missing"), Log: &log,
-		RestartDelay: time.Millisecond, ReloadInterval: 300 * time.Millisecond, RestartLimit: restartLimit,
-	}}
+		RestartDelay: time.Millisecond, ReloadInterval: 300 * time.Millisecond, RestartLimit: restartLimit}
 	if err := os.WriteFile(filepath.Join(dir, "cause"), []byte(cause), 0o600); err != nil {
 		t.Fatal(err)
 	}

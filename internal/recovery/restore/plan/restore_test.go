@@ -38,7 +38,7 @@ func renamedCluster() *Plan {
 
 		// What the nodes have.
 		p.Disks = append(p.Disks, reports.OnHost(wire.OSD{ID: i, UUID: uuid}, now))
-		p.Stores = append(p.Stores, Store{Host: now, FoundStore: wire.FoundStore{ID: id, FSID: "f", Members: []string{"a", "b", "c"}, Release: 19, Epoch: 60, Version: 900}})
+		p.Stores = append(p.Stores, Store{Host: now, ID: id, FSID: "f", Members: []string{"a", "b", "c"}, Release: 19, Epoch: 60, Version: 900})
 	}
 	return p
 }

@@ -91,7 +91,7 @@ func (s *suite) poolSettings(t *testing.T) {
 		"target_size_ratio": "0.123456789", "target_size_bytes": "1073741824", "min_size": "3",
 	} {
 		_, unset := s.poolDetail(t, name).Setting(key)
-		for _, want := range strings.Fields(value + " " + unset) {
+		for want := range strings.FieldsSeq(value + " " + unset) {
 			s.apply(t, 0, pool.Set(name, key, want))
 			if got, _ := s.poolDetail(t, name).Setting(key); got != want {
 				t.Errorf("%s is %q, want %q", key, got, want)

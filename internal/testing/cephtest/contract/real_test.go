@@ -32,7 +32,7 @@ func TestReal(t *testing.T) {
 		t.Fatal(err)
 	}
 	var key string
-	for _, line := range strings.Split(string(keyring), "\n") {
+	for line := range strings.SplitSeq(string(keyring), "\n") {
 		if k, v, ok := strings.Cut(line, "="); ok && strings.TrimSpace(k) == "key" {
 			key = strings.TrimSpace(v)
 		}

@@ -2,6 +2,7 @@ package pgmodel
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -20,9 +21,7 @@ func hosts(n int) map[int]OSD {
 // with returns a copy of the OSDs in which f has changed one.
 func with(m map[int]OSD, id int, f func(*OSD)) map[int]OSD {
 	out := map[int]OSD{}
-	for k, v := range m {
-		out[k] = v
-	}
+	maps.Copy(out, m)
 	o := out[id]
 	f(&o)
 	out[id] = o

@@ -77,12 +77,10 @@ func Resolve(store *cephv1.CephObjectStore, zone Zone, version release.Version, 
 		zone:    zone,
 		secrets: secrets,
 		version: version,
-		Config: Config{
-			Missing: sets.New[string](),
-			Files:   map[string][]byte{},
-			Options: map[options.Option]options.Value{},
-			Vaults:  map[string]kms.Config{},
-		},
+		Missing: sets.New[string](),
+		Files:   map[string][]byte{},
+		Options: map[options.Option]options.Value{},
+		Vaults:  map[string]kms.Config{},
 	}
 	if store.Spec.IsExternal() {
 		result.external()

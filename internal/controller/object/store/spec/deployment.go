@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -35,7 +36,7 @@ func (b Builder) Deployment(startupOptions map[string]string, mimeTypes string, 
 
 	b.addFiles(&pod)
 	if mimeTypes != "" {
-		source := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: MIMETypesName(b.Store)}, Optional: new(true)}
+		source := &corev1.ConfigMapVolumeSource{Name: MIMETypesName(b.Store), Optional: new(true)}
 		mount(&pod, "mime-types", mimeTypesDir, corev1.VolumeSource{ConfigMap: source})
 	}
 	for i, additional := range gateway.AdditionalVolumeMounts {
@@ -96,14 +97,15 @@ func (b Builder) container(daemon podspec.Daemon, user podspec.User, mimeTypes b
 	gateway := &b.Store.Spec.Gateway
 
 	// Without tcp_nodelay, a small response on a reused connection waits 40 ms for a delayed ACK.
-	frontend := "beast tcp_nodelay=1"
+	var frontend strings.Builder
+	frontend.WriteString("beast tcp_nodelay=1")
 	var ports []corev1.ContainerPort
 	for _, port := range b.ports() {
 		ports = append(ports, corev1.ContainerPort{Name: port.Name, ContainerPort: port.TargetPort.IntVal, Protocol: port.Protocol})
 		if port.Name == "http" {
-			frontend += " port=" + port.TargetPort.String()
+			frontend.WriteString(" port=" + port.TargetPort.String())
 		} else {
-			frontend += " ssl_port=" + port.TargetPort.String() + tlsFrontend(b.Store.Spec.Security)
+			frontend.WriteString(" ssl_port=" + port.TargetPort.String() + tlsFrontend(b.Store.Spec.Security))
 		}
 	}
 
@@ -112,7 +114,7 @@ func (b Builder) container(daemon podspec.Daemon, user podspec.User, mimeTypes b
 		argv = []string{podspec.Bin, "gateway", "localize", "$(NODE_NAME)", "--"}
 	}
 	argv = slices.Concat(argv, []string{"radosgw"}, podspec.Flags(cluster, podspec.Daemon{ID: clientID(b.Store)}), []string{
-		"--foreground", "--host=$(POD_NAME)", "--rgw-frontends=" + frontend,
+		"--foreground", "--host=$(POD_NAME)", "--rgw-frontends=" + frontend.String(),
 		"--rgw-realm=" + b.Zone.Site.Realm, "--rgw-zonegroup=" + b.Zone.Site.Group, "--rgw-zone=" + b.Zone.Site.Zone,
 	})
 	if b.Version().AtLeast(release.V(20, 0, 0)) {
@@ -201,9 +203,8 @@ func (b Builder) addFiles(pod *corev1.PodSpec) {
 	}
 
 	from := corev1.VolumeMount{Name: "files-secret", MountPath: "/files", ReadOnly: true}
-	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: from.Name, VolumeSource: corev1.VolumeSource{
-		Secret: &corev1.SecretVolumeSource{SecretName: b.Files().Name, DefaultMode: new(int32(0o400))},
-	}})
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: from.Name,
+		Secret: &corev1.SecretVolumeSource{SecretName: b.Files().Name, DefaultMode: new(int32(0o400))}})
 	to := mount(pod, "files", filesDir, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}})
 	pod.InitContainers = append(pod.InitContainers, b.helper("install-files", []string{"install", from.MountPath, to.MountPath}, from, to))
 

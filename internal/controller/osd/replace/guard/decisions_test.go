@@ -133,7 +133,7 @@ func firstThen(first, later any) func() any {
 }
 
 func (w *world) cluster() *cephv1.CephCluster {
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}, Spec: cephv1.ClusterSpec{RemoveOSDsIfOutAndSafeToRemove: !w.PolicyOff}}
+	cl := &cephv1.CephCluster{Namespace: "ns", Spec: cephv1.ClusterSpec{RemoveOSDsIfOutAndSafeToRemove: !w.PolicyOff}}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "ceph", Version: "20.2.4-0"}
 	return cl
 }
@@ -148,7 +148,7 @@ func (w *world) report() *corev1.ConfigMap {
 		devices = "[]"
 	}
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: spec.StatusMap("n1")},
+		Name: spec.StatusMap("n1"),
 		Data: map[string]string{
 			"devices": devices,
 			"swaps":   fmt.Sprintf(`{"matches":{"0":{"device":%q}}}`, w.NewDisk),
@@ -235,12 +235,11 @@ func tableNames() map[string]any {
 		"oneCopyFewer": spec.OneCopyFewer.Added(spec.Confirmation(0)), "acceptLoss": spec.AcceptLoss.Added(spec.Confirmation(0)),
 		"watchJob": spec.WatchName("n1"), "checkJob": spec.JobName("new"),
 		"successor": func() *corev1.PersistentVolumeClaim {
-			record, _ := wire.Encode(deviceset.Record{OSD: wire.OSD{Volumes: &wire.Volumes{PVCs: wire.PVCs{Data: "new"}}}, Replaces: "old"})
-			return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+			record, _ := wire.Encode(deviceset.Record{Volumes: &wire.Volumes{Data: "new"}, Replaces: "old"})
+			return &corev1.PersistentVolumeClaim{
 				Name:        "new",
 				Labels:      map[string]string{names.DeviceSetPVCIDLabel: "x"},
-				Annotations: map[string]string{names.PVCRecordAnnotation: record},
-			}}
+				Annotations: map[string]string{names.PVCRecordAnnotation: record}}
 		},
 		"prepareJob": spec.MakeName(0), "scanJob": spec.JobName("n1"), "closeJob": spec.CloseName(0), "abandon0": spec.AbandonConfirmation(0),
 	}

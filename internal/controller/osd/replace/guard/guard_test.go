@@ -5,7 +5,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -63,16 +62,14 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 	} {
 		saved := plan.SavedState{UUID: c.uuid, Node: "n0", Host: "n0", Record: wire.OSD{ID: 5, UUID: c.uuid}}
 		deployment := &appsv1.Deployment{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace:   "ns",
-				Name:        spec.Name(5),
-				Annotations: map[string]string{names.ReplaceAbandonAnnotation: c.confirmation, names.ReplacementStateAnnotation: saved.Encode()},
-			},
-			Spec: appsv1.DeploymentSpec{Replicas: &c.replicas},
+			Namespace:   "ns",
+			Name:        spec.Name(5),
+			Annotations: map[string]string{names.ReplaceAbandonAnnotation: c.confirmation, names.ReplacementStateAnnotation: saved.Encode()},
+			Spec:        appsv1.DeploymentSpec{Replicas: &c.replicas},
 		}
 		objects := append(childtest.Bootstrapped(t, "ns"), deployment)
 		if c.pod {
-			objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{names.OSDIDLabel: "5"}}})
+			objects = append(objects, &corev1.Pod{Namespace: "ns", Name: "p", Labels: map[string]string{names.OSDIDLabel: "5"}})
 		}
 
 		store, err := kittest.NewStore(scheme, objects...)
@@ -84,7 +81,7 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 		}
 
 		reader := access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return fakeCeph }}
-		cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+		cl := &cephv1.CephCluster{Namespace: "ns", Name: "c"}
 		zapGuard := guard.Guard{For: plan.StartZapJob, ID: 5, UUID: c.uuid, Namespace: "ns", Name: deployment.Name, UID: deployment.UID}
 		wait, err := zapGuard.Confirm(t.Context(), reader, cl)
 		if err != nil || (wait != nil) != c.wantWait {

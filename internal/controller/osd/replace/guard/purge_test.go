@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -71,15 +70,13 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 		must(err)
 
 		saved := plan.SavedState{Operation: spec.Remove, UUID: osdMap.OSDs[0].UUID, Node: "n0"}
-		cached := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}, Spec: cephv1.ClusterSpec{RemoveOSDsIfOutAndSafeToRemove: true}}
+		cached := &cephv1.CephCluster{Namespace: "ns", Name: "c", Spec: cephv1.ClusterSpec{RemoveOSDsIfOutAndSafeToRemove: true}}
 		live := cached.DeepCopy()
 		deployment := &appsv1.Deployment{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace:   "ns",
-				Name:        spec.Name(0),
-				Annotations: map[string]string{names.RemoveAnnotation: spec.AutoRemove, names.ReplaceInProgressAnnotation: "true"},
-			},
-			Spec: appsv1.DeploymentSpec{Replicas: new(int32(0))},
+			Namespace:   "ns",
+			Name:        spec.Name(0),
+			Annotations: map[string]string{names.RemoveAnnotation: spec.AutoRemove, names.ReplaceInProgressAnnotation: "true"},
+			Spec:        appsv1.DeploymentSpec{Replicas: new(int32(0))},
 		}
 
 		switch change {
@@ -92,7 +89,7 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 		case "scaled up":
 			*deployment.Spec.Replicas = 1
 		case "pod":
-			objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{names.OSDIDLabel: "0"}}})
+			objects = append(objects, &corev1.Pod{Namespace: "ns", Name: "p", Labels: map[string]string{names.OSDIDLabel: "0"}})
 		case "id reused":
 			saved.UUID = "earlier"
 		case "in":

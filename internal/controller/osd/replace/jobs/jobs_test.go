@@ -24,13 +24,11 @@ const generation = 3
 // endedJob returns a close Job for osd.5, whose uuid is u5, that has ended with the given result.
 func endedJob(uid string, at time.Time, result batchv1.JobConditionType) *batchv1.Job {
 	return &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:        spec.CloseName(5),
-			UID:         types.UID(uid),
-			Labels:      map[string]string{names.OSDUUIDLabel: "u5"},
-			Annotations: map[string]string{names.DeploymentGenerationAnnotation: strconv.Itoa(generation)},
-		},
-		Status: batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: result, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(at)}}},
+		Name:        spec.CloseName(5),
+		UID:         types.UID(uid),
+		Labels:      map[string]string{names.OSDUUIDLabel: "u5"},
+		Annotations: map[string]string{names.DeploymentGenerationAnnotation: strconv.Itoa(generation)},
+		Status:      batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: result, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(at)}}},
 	}
 }
 
@@ -72,11 +70,9 @@ func TestAPodThatHangs(t *testing.T) {
 		{name: "the pod of an OSD, which is no Job", change: func(pod *corev1.Pod) { pod.Labels = map[string]string{"app": spec.App} }},
 	} {
 		pod := corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{
-				Name:              "close-x",
-				Labels:            map[string]string{names.WritesDisksLabel: "h1", names.OSDUUIDLabel: "u5"},
-				DeletionTimestamp: &metav1.Time{Time: testTime.Add(-2 * time.Minute)},
-			},
+			Name:              "close-x",
+			Labels:            map[string]string{names.WritesDisksLabel: "h1", names.OSDUUIDLabel: "u5"},
+			DeletionTimestamp: &metav1.Time{Time: testTime.Add(-2 * time.Minute)},
 		}
 		pod.Spec.NodeName = "n1"
 		c.change(&pod)

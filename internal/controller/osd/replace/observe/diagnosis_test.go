@@ -21,10 +21,10 @@ func TestEvictedPodsAreDiagnosed(t *testing.T) {
 	deployment.Spec.Selector = &metav1.LabelSelector{MatchLabels: deployment.Labels}
 	evicted := corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}
 	cluster.view.Pods = []corev1.Pod{
-		{ObjectMeta: metav1.ObjectMeta{Name: "osd", Labels: deployment.Labels}, Status: evicted},
+		{Name: "osd", Labels: deployment.Labels, Status: evicted},
 		{
-			ObjectMeta: metav1.ObjectMeta{Name: "zap", Labels: map[string]string{"app": spec.ZapApp}, OwnerReferences: []metav1.OwnerReference{{UID: "j"}}},
-			Status:     evicted,
+			Name: "zap", Labels: map[string]string{"app": spec.ZapApp}, OwnerReferences: []metav1.OwnerReference{{UID: "j"}},
+			Status: evicted,
 		},
 	}
 
@@ -62,9 +62,9 @@ func TestPodThatNothingEndsHasARemedy(t *testing.T) {
 		"it has completed": {change: func(p *corev1.Pod) { p.Status.Phase = corev1.PodSucceeded }},
 	} {
 		cluster := newHalfReplaced(t)
-		pod := corev1.Pod{Spec: corev1.PodSpec{NodeName: "n1"}}
-		pod.Labels = map[string]string{names.OSDIDLabel: "5", "pod-template-hash": "abc"}
-		pod.OwnerReferences = []metav1.OwnerReference{{Name: "rook-ceph-osd-5-abc"}}
+		pod := corev1.Pod{Spec: corev1.PodSpec{NodeName: "n1"},
+			Labels:          map[string]string{names.OSDIDLabel: "5", "pod-template-hash": "abc"},
+			OwnerReferences: []metav1.OwnerReference{{Name: "rook-ceph-osd-5-abc"}}}
 		c.change(&pod)
 		cluster.view.Pods = []corev1.Pod{pod}
 

@@ -58,8 +58,8 @@ func newHalfReplaced(t *testing.T) *halfReplaced {
 	cluster := &halfReplaced{view: &view.View{Now: testTime, Jobs: map[string]*batchv1.Job{}}, saved: map[int]*plan.SavedState{}}
 	cluster.view.Objects = inventory.Objects{Deployments: map[int]*appsv1.Deployment{}, Nodes: map[string]*corev1.Node{}}
 	cluster.view.Nodes["n1"] = &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}},
-		Status:     corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
+		Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"},
+		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
 	}
 
 	for _, id := range []int{5, 6} {
@@ -94,11 +94,9 @@ func newHalfReplaced(t *testing.T) *halfReplaced {
 func (cluster *halfReplaced) addDeployment(t *testing.T, id int) {
 	t.Helper()
 	deployment := &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:        spec.Name(id),
-			Labels:      map[string]string{"app": spec.App, names.OSDIDLabel: string(rune('0' + id))},
-			Annotations: map[string]string{},
-		},
+		Name:        spec.Name(id),
+		Labels:      map[string]string{"app": spec.App, names.OSDIDLabel: string(rune('0' + id))},
+		Annotations: map[string]string{},
 	}
 	deployment.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
 	deployment.Spec.Replicas = ptr.To[int32](1)
@@ -113,7 +111,7 @@ func (cluster *halfReplaced) addDeployment(t *testing.T, id int) {
 
 // observe returns the state of an OSD, with its siblings and its consent.
 func (cluster *halfReplaced) observe(id int) facts {
-	s := facts{State: plan.State{ID: id, CephAnswered: true, Saved: cluster.saved[id]}}
+	s := facts{ID: id, CephAnswered: true, Saved: cluster.saved[id]}
 	cluster.view.OSDs.AddCeph(cluster.view.OSDMap)
 	s.readSet(cluster.view)
 	s.Consent = cluster.view.Consent(s.Remaining())
@@ -123,7 +121,7 @@ func (cluster *halfReplaced) observe(id int) facts {
 // endedJob returns a prepare Job of osd.5 that has ended with the given result.
 func endedJob(uid string, at time.Time, result batchv1.JobConditionType) *batchv1.Job {
 	return &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{Name: spec.MakeName(5), UID: types.UID(uid), Labels: map[string]string{names.OSDUUIDLabel: "u5"}},
-		Status:     batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: result, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(at)}}},
+		Name: spec.MakeName(5), UID: types.UID(uid), Labels: map[string]string{names.OSDUUIDLabel: "u5"},
+		Status: batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: result, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(at)}}},
 	}
 }

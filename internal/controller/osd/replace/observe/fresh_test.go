@@ -2,13 +2,13 @@ package observe
 
 import (
 	"encoding/json"
+	"maps"
 	"strings"
 	"testing"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -68,16 +68,13 @@ func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 			osd:         cephosd.OSD{ID: 4, UUID: "v4", State: []string{"destroyed"}},
 		},
 	} {
-		deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
+		deployment := &appsv1.Deployment{
 			Name:        spec.Name(4),
-			Annotations: map[string]string{names.ReplacedAnnotation: firstReplacement.Encode()},
-		}}
-		for k, v := range c.annotations {
-			deployment.Annotations[k] = v
-		}
+			Annotations: map[string]string{names.ReplacedAnnotation: firstReplacement.Encode()}}
+		maps.Copy(deployment.Annotations, c.annotations)
 
 		s := facts{
-			State: plan.State{ID: 4, CephAnswered: true, Exists: true, Destroyed: c.osd.Destroyed(), Up: bool(c.osd.Up), In: bool(c.osd.In), UUID: c.osd.UUID},
+			ID: 4, CephAnswered: true, Exists: true, Destroyed: c.osd.Destroyed(), Up: bool(c.osd.Up), In: bool(c.osd.In), UUID: c.osd.UUID,
 		}
 		s.readDeployment(deployment)
 		s.detectRepeatedRequest(deployment)
@@ -146,7 +143,7 @@ func TestPartialConsentEnds(t *testing.T) {
 
 // The record saved before the destroy has everything needed to recreate the OSD.
 func TestTheRecord(t *testing.T) {
-	record := reports.Record{Node: "n1", Host: "h1", OSD: wire.OSD{
+	record := reports.Record{Node: "n1", Host: "h1",
 		ID:        5,
 		UUID:      "u5",
 		Mode:      "lvm",
@@ -164,8 +161,7 @@ func TestTheRecord(t *testing.T) {
 			LVUUID: "lvu",
 		},
 		DB:  &wire.Part{VG: "fast", LV: "db", LVUUID: "dbu", Size: 1 << 30},
-		WAL: &wire.Part{VG: "fast", LV: "wal", LVUUID: "walu", Size: 1 << 20},
-	}}
+		WAL: &wire.Part{VG: "fast", LV: "wal", LVUUID: "walu", Size: 1 << 20}}
 
 	model := capacity.Model{}
 	model.Tree.Nodes = []cephosd.Node{
@@ -210,7 +206,7 @@ func TestTheRecord(t *testing.T) {
 		"before.replicas":      float64(1),
 	} {
 		var value any = got
-		for _, key := range strings.Split(path, ".") {
+		for key := range strings.SplitSeq(path, ".") {
 			object, _ := value.(map[string]any)
 			value = object[key]
 		}

@@ -90,7 +90,7 @@ func TestReportInterpretation(t *testing.T) {
 
 		cluster := newHalfReplaced(t)
 		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKey: string(encoded)}}}
-		cluster.view.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
+		cluster.view.OSDs.AddDisks(reports.Record{Node: "n1", ID: 5, UUID: "v5"})
 		saved := &plan.SavedState{
 			UUID:    "u5",
 			Node:    "n1",
@@ -98,7 +98,7 @@ func TestReportInterpretation(t *testing.T) {
 			Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Verified: c.savedVerified},
 		}
 
-		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s := facts{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}
 		s.readNode(cluster.view, cluster.view.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", testTime, batchv1.JobFailed)}})
 		if s.Verified != c.wantVerified || s.FailureIsFinal != c.wantFinal {
 			t.Errorf("%s: Verified = %t, FailureIsFinal = %t; want %t and %t", c.name, s.Verified, s.FailureIsFinal, c.wantVerified, c.wantFinal)
@@ -124,10 +124,10 @@ func TestOverwrittenReport(t *testing.T) {
 		id := map[string]string{"v5": "5", "v6": "6"}[c.uuid]
 		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
 			wire.ReplacedKey: `{"osd":` + id + `,"oldUUID":"u` + id + `","device":"/dev/sdx","result":"done","uuid":"` + c.uuid + `"}`}}}
-		cluster.view.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
+		cluster.view.OSDs.AddDisks(reports.Record{Node: "n1", ID: 5, UUID: "v5"})
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
 
-		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s := facts{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}
 		s.readNode(cluster.view, cluster.view.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", testTime, batchv1.JobComplete)}})
 		if s.PrepareJob != c.want || s.Verified != (c.uuid == "v5") {
 			t.Errorf("%s: PrepareJob = %v, Verified = %t; want %v and %t", c.name, s.PrepareJob, s.Verified, c.want, c.uuid == "v5")
@@ -182,7 +182,7 @@ func TestReportsOfOtherRuns(t *testing.T) {
 		cluster := newHalfReplaced(t)
 		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
 
-		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, Destroyed: true, Saved: saved}}
+		s := facts{ID: 5, CephAnswered: true, Exists: true, Destroyed: true, Saved: saved}
 		observed := Observed{Jobs: jobs.Found{Prepare: endedJob("m", testTime, batchv1.JobFailed)}}
 		observed.Jobs.Prepare.Name = spec.MakeName(5)
 		s.readNode(cluster.view, cluster.view.Deployments[5], &observed)
@@ -222,9 +222,9 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 		}
 		cluster := newHalfReplaced(t)
 		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
-		cluster.view.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
+		cluster.view.OSDs.AddDisks(reports.Record{Node: "n1", ID: 5, UUID: "v5"})
 
-		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s := facts{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}
 		observed := Observed{Jobs: jobs.Found{Prepare: endedJob("m", testTime, batchv1.JobFailed)}}
 		s.readNode(cluster.view, cluster.view.Deployments[5], &observed)
 		if s.NewOSDFound != c.wantFound {
@@ -307,7 +307,7 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 		cluster := newHalfReplaced(t)
 		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: c.data}}
 
-		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s := facts{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}
 		s.readNode(cluster.view, cluster.view.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", testTime, batchv1.JobFailed)}})
 		if s.FailureIsFinal != c.wantFinal || retryDelay(s) != c.wantRetry {
 			t.Errorf("%s: FailureIsFinal = %t with a retry after %v, want %t and %v", c.name, s.FailureIsFinal, retryDelay(s), c.wantFinal, c.wantRetry)
@@ -361,7 +361,7 @@ func TestClaimedIDOwner(t *testing.T) {
 		cluster.view.OSDMap = cephosd.Map{OSDs: []cephosd.OSD{claimed}}
 		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace-5": c.report}}}
 		for _, node := range c.nodes {
-			cluster.view.OSDs.AddDisks(reports.Record{Node: node, OSD: wire.OSD{ID: 5, UUID: c.uuid}})
+			cluster.view.OSDs.AddDisks(reports.Record{Node: node, ID: 5, UUID: c.uuid})
 		}
 		saved := &plan.SavedState{
 			UUID:    "u5",
@@ -370,7 +370,7 @@ func TestClaimedIDOwner(t *testing.T) {
 			Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Claimed: c.claimed},
 		}
 
-		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: c.uuid, Saved: saved}}
+		s := facts{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: c.uuid, Saved: saved}
 		s.readNode(cluster.view, cluster.view.Deployments[5], &Observed{})
 		if s.NewOSDFound != c.wantFound || s.FoundOnOtherNode != c.wantOtherNode || s.ForeignUUID != c.wantForeignUUID {
 			t.Errorf("%s: NewOSDFound = %t, FoundOnOtherNode = %q, ForeignUUID = %t; want %t, %q and %t",

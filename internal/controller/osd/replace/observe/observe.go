@@ -62,7 +62,7 @@ type Observed struct {
 // Kubernetes errors are returned.
 func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, snapshot *view.View, id int, deployment *appsv1.Deployment) (Observed, error) {
 	gathered := facts{
-		State:      plan.State{ID: id, CephAnswered: snapshot.Unreachable == "", Unreachable: snapshot.Unreachable},
+		ID: id, CephAnswered: snapshot.Unreachable == "", Unreachable: snapshot.Unreachable,
 		cluster:    &cl.Spec,
 		kmsFailing: osdkey.KMSFailing(cl),
 	}

@@ -10,7 +10,7 @@ import (
 
 // The OSD is down and not safe to destroy. Its removal has stalled only if PGs wait for an OSD that is too full.
 func TestRemovalOfADeadOSDStallsOnlyForLackOfRoom(t *testing.T) {
-	dead := facts{State: plan.State{Operation: spec.Remove, Safety: plan.Unsafe}}
+	dead := facts{Operation: spec.Remove, Safety: plan.Unsafe}
 	for state, want := range map[string]bool{
 		"active+undersized+degraded+remapped+backfill_toofull": true,
 		"active+undersized+degraded+remapped+backfilling":      false,

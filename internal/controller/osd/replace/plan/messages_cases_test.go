@@ -81,7 +81,7 @@ func messages() []messageCase {
 		}
 	}
 	addSibling := func(s *plan.State, change func(*plan.Sibling)) {
-		m := plan.Sibling{Member: plan.Member{ID: 4, UUID: siblingUUID}, Joined: true, Requested: true}
+		m := plan.Sibling{ID: 4, UUID: siblingUUID, Joined: true, Requested: true}
 		change(&m)
 		s.Siblings = append(s.Siblings, m)
 	}
@@ -699,7 +699,7 @@ func messages() []messageCase {
 			state: destroyed(func(s *plan.State) {
 				s.Saved = savedState(withSlot, attemptStarted)
 				inSet(s, plan.OnMetadata)
-				s.Siblings = []plan.Sibling{{Member: plan.Member{ID: 6, UUID: siblingUUID}, Joined: true, OldOSDGone: true}}
+				s.Siblings = []plan.Sibling{{ID: 6, UUID: siblingUUID, Joined: true, OldOSDGone: true}}
 			}),
 		},
 	}

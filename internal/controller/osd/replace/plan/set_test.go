@@ -49,7 +49,7 @@ func savedStatesInSet(changes ...func(*plan.SavedState)) field {
 // anySibling varies the state of osd.4: before its acceptance, draining, stopped, destroyed, prepared and handed over.
 func anySibling() field {
 	sibling := func(change func(*plan.Sibling)) []plan.Sibling {
-		member := plan.Sibling{Member: plan.Member{ID: 4, UUID: siblingUUID}, Joined: true, Requested: true}
+		member := plan.Sibling{ID: 4, UUID: siblingUUID, Joined: true, Requested: true}
 		change(&member)
 		return []plan.Sibling{member}
 	}
@@ -291,7 +291,7 @@ func (p *pair) syncSiblings() {
 		own, other := &p.worlds[i].state, &p.worlds[1-i].state
 		otherOldUUID := firstUUID(other.ID)
 		m := plan.Sibling{
-			Member:     plan.Member{ID: other.ID, UUID: otherOldUUID},
+			ID: other.ID, UUID: otherOldUUID,
 			Requested:  other.Requested,
 			In:         other.In,
 			Running:    other.Up,
@@ -458,7 +458,7 @@ func TestSecondNewMetadataDevice(t *testing.T) {
 	secondDevice := &wire.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
 	sibling := func(id int, attempt *plan.Attempt) plan.Sibling {
 		return plan.Sibling{
-			Member:          plan.Member{ID: id, UUID: siblingUUID},
+			ID: id, UUID: siblingUUID,
 			Joined:          true,
 			OldOSDGone:      true,
 			Stopped:         true,

@@ -7,13 +7,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -77,9 +75,9 @@ func TestTheOrderOfRequests(t *testing.T) {
 			want:   []int{},
 		},
 	} {
-		snapshot := &View{Now: now, Objects: inventory.Objects{Deployments: map[int]*appsv1.Deployment{}}}
+		snapshot := &View{Now: now, Deployments: map[int]*appsv1.Deployment{}}
 		for id, state := range c.others {
-			deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{names.ReplaceAnnotation: spec.Confirmation(id)}}}
+			deployment := &appsv1.Deployment{Annotations: map[string]string{names.ReplaceAnnotation: spec.Confirmation(id)}}
 			if state != nil {
 				deployment.Annotations[names.ReplacementStateAnnotation] = state.Encode()
 			}

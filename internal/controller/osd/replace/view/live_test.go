@@ -18,7 +18,6 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -70,14 +69,12 @@ func TestOnlyTheReplacementsNodeIsReadLive(t *testing.T) {
 	).Build()
 	cached := func() *View {
 		return &View{
-			Namespace: "ns",
-			Pods:      []corev1.Pod{*osdPod("old-1", 1), *osdPod("old-2", 2)},
-			Jobs:      map[string]*batchv1.Job{spec.CloseName(0): {}},
-			Objects: inventory.Objects{
-				Deployments: map[int]*appsv1.Deployment{0: {}, 1: {}, 2: {}},
-				Reports:     map[string]*corev1.ConfigMap{report: {}},
-				Nodes:       map[string]*corev1.Node{"n1": {}, "n2": {}},
-			},
+			Namespace:   "ns",
+			Pods:        []corev1.Pod{*osdPod("old-1", 1), *osdPod("old-2", 2)},
+			Jobs:        map[string]*batchv1.Job{spec.CloseName(0): {}},
+			Deployments: map[int]*appsv1.Deployment{0: {}, 1: {}, 2: {}},
+			Reports:     map[string]*corev1.ConfigMap{report: {}},
+			Nodes:       map[string]*corev1.Node{"n1": {}, "n2": {}},
 		}
 	}
 
@@ -130,7 +127,7 @@ func TestTheQueueIsReadLiveOnlyBeforeMarkingOut(t *testing.T) {
 	} {
 		snapshot := &View{OSDMap: cephosd.Map{OSDs: []cephosd.OSD{tc.osd}}}
 		live := &countingReader{Reader: fake.NewClientBuilder().Build()}
-		deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Annotations: tc.annotations}}
+		deployment := &appsv1.Deployment{Annotations: tc.annotations}
 		if err := snapshot.refreshQueue(t.Context(), live, deployment, &plan.SavedState{UUID: "u"}); err != nil || live.reads != tc.wantReads {
 			t.Errorf("%s: %d reads, want %d: %v", name, live.reads, tc.wantReads, err)
 		}

@@ -12,7 +12,7 @@ import (
 // An earlier osd.3 has left a logical volume. That blocks the migration of the current osd.3 only if it is on the same node, n1.
 func TestVolumeOfRemovedOSDBlocksMigration(t *testing.T) {
 	record := func(node, uuid string) reports.Record {
-		return reports.Record{Node: node, OSD: wire.OSD{ID: 3, UUID: uuid, Data: wire.Part{LV: "osd-block-" + uuid}}}
+		return reports.Record{Node: node, ID: 3, UUID: uuid, Data: wire.Part{LV: "osd-block-" + uuid}}
 	}
 	for node, want := range map[string]bool{"n1": true, "n2": false} {
 		v := View{OSDs: inventory.Rows{}}

@@ -16,8 +16,8 @@ func TestAnotherNodeCannotClaimAReplacement(t *testing.T) {
 	osd := wire.OSD{ID: 1, UUID: "u"}
 	deployment := &appsv1.Deployment{}
 	deployment.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "good"}
-	snapshot := View{OSDs: inventory.Rows{}}
-	snapshot.Nodes = map[string]*corev1.Node{"bad": {}, "good": {}}
+	snapshot := View{OSDs: inventory.Rows{},
+		Nodes: map[string]*corev1.Node{"bad": {}, "good": {}}}
 	snapshot.OSDs.AddDisks(reports.OnHost(osd, "bad"), reports.OnHost(osd, "good"))
 
 	const destroyed = false
