@@ -36,10 +36,10 @@ func main() {
 
 // exitCode returns 1, except for errors that the operator recognizes by exit code.
 func exitCode(err error) int {
-	if gone := (monmap.StoreGone{}); errors.As(err, &gone) {
+	if gone, ok := errors.AsType[monmap.StoreGone](err); ok {
 		return gone.ExitCode()
 	}
-	if foreign := (monmap.StoreForeign{}); errors.As(err, &foreign) {
+	if foreign, ok := errors.AsType[monmap.StoreForeign](err); ok {
 		return foreign.ExitCode()
 	}
 	if errors.Is(err, errStoresFound) {

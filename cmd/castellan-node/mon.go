@@ -149,8 +149,8 @@ func rebuildStore(ctx context.Context, runner run.Runner, id, dir, joinedFile st
 // the store may have been repaired since.
 func isCorrupt(ctx context.Context, runner run.Runner, command []string) bool {
 	err := extractMonmap(ctx, runner, command, os.DevNull)
-	var failure *run.Error
-	return errors.As(err, &failure) && monmap.Corrupt(failure.Stderr)
+	failure, ok := errors.AsType[*run.Error](err)
+	return ok && monmap.Corrupt(failure.Stderr)
 }
 
 // extractMonmap writes the monmap of the mon's store to path. command is the mkfs command line.

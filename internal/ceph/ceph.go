@@ -242,7 +242,7 @@ func Decode[T any](prefix string, out []byte) (T, error) {
 	err := json.Unmarshal(out, &v)
 
 	// A syntax error may be a bare inf or nan. Unmarshal checks the syntax before it writes, so v is still zero for the retry.
-	if errors.As(err, new(*json.SyntaxError)) {
+	if _, ok := errors.AsType[*json.SyntaxError](err); ok {
 		err = json.Unmarshal(StandardJSON(out), &v)
 	}
 	if err != nil {

@@ -186,8 +186,7 @@ func TestDecode(t *testing.T) {
 	}
 	for _, in := range []string{"", "\n", `{"A":1`, `{"A":1}{"A":2}`, `{"A":1} x`, `[]`, `{"A":"` + canary + `"}`} {
 		got, err := Decode[reply]("x", []byte(in))
-		var decodeErr *DecodeError
-		if !errors.As(err, &decodeErr) || got != (reply{}) {
+		if _, ok := errors.AsType[*DecodeError](err); !ok || got != (reply{}) {
 			t.Errorf("Decode(%q) = %v, %v, want a zero value and a DecodeError", in, got, err)
 		}
 		if leaks(err.Error()) {

@@ -102,6 +102,6 @@ func Again(err error) bool { return Errno(err) == syscall.EAGAIN }
 
 // Unreachable reports whether err is an *UnreachableError.
 func Unreachable(err error) bool {
-	var e *UnreachableError
-	return errors.As(err, &e)
+	_, ok := errors.AsType[*UnreachableError](err)
+	return ok
 }

@@ -35,7 +35,8 @@ func TestDecodeNonFiniteNumbers(t *testing.T) {
 	}
 	// As null, a whole reply would decode to an empty list.
 	for _, reply := range []string{`[{"score":inf}`, `[{"score":in`, `[{"score":inf}] x`, `[{"score":infinite}]`, "\nnan\n"} {
-		if got, err := Decode[[]pool]("osd dump", []byte(reply)); !errors.As(err, new(*DecodeError)) {
+		got, err := Decode[[]pool]("osd dump", []byte(reply))
+		if _, ok := errors.AsType[*DecodeError](err); !ok {
 			t.Errorf("Decode(%s) = %v, %v, want a DecodeError", reply, got, err)
 		}
 	}

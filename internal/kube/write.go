@@ -81,8 +81,8 @@ func immutableFields(kind string) []string {
 // ImmutableField returns the field path if err rejects a change to an immutable field of kind. It
 // uses the error's reason and field, not its text.
 func ImmutableField(err error, kind string) (field string, ok bool) {
-	var status apierrors.APIStatus
-	if !errors.As(err, &status) || status.Status().Reason != metav1.StatusReasonInvalid || status.Status().Details == nil {
+	status, ok := errors.AsType[*apierrors.StatusError](err)
+	if !ok || status.Status().Reason != metav1.StatusReasonInvalid || status.Status().Details == nil {
 		return "", false
 	}
 

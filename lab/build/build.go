@@ -90,7 +90,7 @@ func Lookup(parts ...string) (Paths, error) {
 // with progress on standard error, and prints nothing otherwise.
 func Ensure(ctx context.Context, parts ...string) (Paths, error) {
 	p, err := Lookup(parts...)
-	if notBuilt := new(NotBuiltError); errors.As(err, &notBuilt) {
+	if _, ok := errors.AsType[*NotBuiltError](err); ok {
 		return Build(ctx, Options{Only: parts, Out: os.Stderr, Progress: progress.Terminal(os.Stderr)})
 	}
 	return p, err

@@ -332,8 +332,8 @@ func TestLookupListsMissingParts(t *testing.T) {
 	t.Setenv(EnvSource, source(t))
 	t.Setenv(cache.EnvDir, t.TempDir())
 	_, err := Lookup(PartsGuest()...)
-	var not *NotBuiltError
-	if !errors.As(err, &not) {
+	not, ok := errors.AsType[*NotBuiltError](err)
+	if !ok {
 		t.Fatalf("Lookup = %v, want a NotBuiltError", err)
 	}
 	if diff := cmp.Diff([]string{partCeph, partGuest}, not.Parts); diff != "" {

@@ -191,11 +191,11 @@ func installPackages(ctx context.Context, missing []*part, o Options) error {
 // installed reports whether dpkg lists the package as installed.
 func installed(ctx context.Context, name string) (bool, error) {
 	out, err := command.Output(ctx, command.Cmd{Args: []string{"dpkg-query", "-W", "-f", "${db:Status-Status}\n", name}})
-	var exit *exec.ExitError
+	exit, exited := errors.AsType[*exec.ExitError](err)
 	switch {
 	case err == nil:
 		return strings.Contains(out, "installed") && !strings.Contains(out, "not-installed"), nil
-	case errors.As(err, &exit) && exit.ExitCode() == 1:
+	case exited && exit.ExitCode() == 1:
 		return false, nil
 	default:
 		return false, fmt.Errorf("asking dpkg for %s: %w", name, err)

@@ -196,6 +196,6 @@ func ipNet(p netip.Prefix) *net.IPNet {
 }
 
 func notFound(err error) bool {
-	var nf netlink.LinkNotFoundError
-	return errors.As(err, &nf)
+	_, ok := errors.AsType[netlink.LinkNotFoundError](err)
+	return ok
 }

@@ -111,8 +111,7 @@ func run(ctx context.Context, stdin io.Reader, path string, args ...string) (Res
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, &out, &errOut
 	err := cmd.Run()
 	r := Result{Stdout: out.String(), Stderr: errOut.String()}
-	var exit *exec.ExitError
-	if errors.As(err, &exit) && ctx.Err() == nil {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && ctx.Err() == nil {
 		r.Code = exit.ExitCode()
 		return r, nil
 	}

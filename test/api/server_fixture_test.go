@@ -140,8 +140,8 @@ func fieldErrors(err error) (field.ErrorList, error) {
 	if err == nil {
 		return nil, nil
 	}
-	var status apierrors.APIStatus
-	if !errors.As(err, &status) || !apierrors.IsInvalid(err) {
+	status, ok := errors.AsType[*apierrors.StatusError](err)
+	if !ok || !apierrors.IsInvalid(err) {
 		return nil, err
 	}
 	var out field.ErrorList

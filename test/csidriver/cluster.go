@@ -241,9 +241,14 @@ func counterpart(pair map[string]string, id string) string {
 
 // ignoreErrno returns nil if err is a Ceph error with that number.
 func ignoreErrno(err error, errno syscall.Errno) error {
-	var coded interface{ ErrorCode() int }
-	if errors.As(err, &coded) && coded.ErrorCode() == -int(errno) {
+	if coded, ok := errors.AsType[codedError](err); ok && coded.ErrorCode() == -int(errno) {
 		return nil
 	}
 	return err
+}
+
+// codedError is an error of go-ceph that carries an errno.
+type codedError interface {
+	error
+	ErrorCode() int
 }

@@ -61,10 +61,11 @@ func prepareExt4(device *os.File) error {
 	if superblock == [1024]byte{} {
 		return command("mkfs.ext4", "-q", "-m0", "-Enodiscard,assume_storage_prezeroed=1", device.Name())
 	}
-	var exit *exec.ExitError
 	const corrected = 1 // e2fsck(8)
-	if err := command("e2fsck", "-fp", device.Name()); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != corrected) {
-		return err
+	if err := command("e2fsck", "-fp", device.Name()); err != nil {
+		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != corrected {
+			return err
+		}
 	}
 	return command("resize2fs", device.Name())
 }

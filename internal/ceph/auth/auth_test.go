@@ -66,11 +66,14 @@ func TestAReplyWithoutAKeyIsAnError(t *testing.T) {
 		c := New(ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
 			return ceph.Reply{Out: []byte(out)}, nil
 		}))
-		var de *ceph.DecodeError
-		if _, err := c.Get(t.Context(), "client.x"); !errors.As(err, &de) {
+		isDecodeError := func(err error) bool {
+			_, ok := errors.AsType[*ceph.DecodeError](err)
+			return ok
+		}
+		if _, err := c.Get(t.Context(), "client.x"); !isDecodeError(err) {
 			t.Errorf("Get with the reply %s = %v, want a DecodeError", out, err)
 		}
-		if _, err := c.GetKey(t.Context(), "client.x"); !errors.As(err, &de) {
+		if _, err := c.GetKey(t.Context(), "client.x"); !isDecodeError(err) {
 			t.Errorf("GetKey with the reply %s = %v, want a DecodeError", out, err)
 		}
 	}

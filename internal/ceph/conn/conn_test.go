@@ -282,8 +282,7 @@ func TestErrnoAndOutputComeTogether(t *testing.T) {
 		return &fakeHandle{errno: syscall.EBUSY, status: "unsafe"}, nil
 	}}
 	r, err := newPool(fake.dial).Cluster("ns", cfg).Mgr(t.Context(), ceph.Cmd("osd ok-to-stop"))
-	var e *ceph.Error
-	if !errors.As(err, &e) || e.Errno != syscall.EBUSY || e.Status != "unsafe" || len(r.Out) == 0 || fake.count() != 1 {
+	if e, ok := errors.AsType[*ceph.Error](err); !ok || e.Errno != syscall.EBUSY || e.Status != "unsafe" || len(r.Out) == 0 || fake.count() != 1 {
 		t.Errorf("got %+v, %v, want output together with EBUSY and its status, on one connection", r, err)
 	}
 }

@@ -148,8 +148,7 @@ func splitErrno(err error) (syscall.Errno, error) {
 	if err == nil {
 		return 0, nil
 	}
-	var code interface{ ErrorCode() int }
-	if errors.As(err, &code) && code.ErrorCode() != 0 {
+	if code, ok := errors.AsType[codedError](err); ok && code.ErrorCode() != 0 {
 		n := code.ErrorCode()
 		return syscall.Errno(max(n, -n)), nil
 	}
@@ -298,4 +297,10 @@ func listObjects(io *rados.IOContext, op objectOp) (list []ceph.Object, err erro
 		}
 	}
 	return list, iter.Err()
+}
+
+// codedError is an error of go-ceph that carries an errno.
+type codedError interface {
+	error
+	ErrorCode() int
 }

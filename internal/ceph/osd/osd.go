@@ -130,8 +130,7 @@ func (c Client) OkToStop(ctx context.Context, max int, ids ...int) (StopAnswer, 
 	}
 
 	reply, err := c.c.Mgr(ctx, cmd)
-	var refusal *ceph.Error
-	if errors.As(err, &refusal) && refusal.Errno == syscall.EBUSY && len(reply.Out) > 0 {
+	if refusal, ok := errors.AsType[*ceph.Error](err); ok && refusal.Errno == syscall.EBUSY && len(reply.Out) > 0 {
 		answer, decodeErr := ceph.Decode[StopAnswer](cmd.Prefix, reply.Out)
 		if decodeErr != nil {
 			return StopAnswer{}, decodeErr
@@ -187,9 +186,9 @@ func (c Client) Safety(ctx context.Context, id int) (Safety, error) {
 
 	safety := Safety{Exists: true, Destroyed: entry.Destroyed(), Up: bool(entry.Up)}
 	answer, err := c.SafeToDestroy(ctx, id)
-	var refusal *ceph.Error
+	refusal, isRefusal := errors.AsType[*ceph.Error](err)
 	switch {
-	case errors.As(err, &refusal) && refusal.Errno == syscall.EAGAIN:
+	case isRefusal && refusal.Errno == syscall.EAGAIN:
 		safety.Why = refusal.Status
 		safety.Unreported = true
 	case err != nil:

@@ -99,11 +99,11 @@ func (e *ExitError) Is(target error) bool {
 // Code is the exit code in err: 0 for nil, -1 when the program did not exit by
 // itself.
 func Code(err error) int {
-	var e *ExitError
+	e, exited := errors.AsType[*ExitError](err)
 	switch {
 	case err == nil:
 		return 0
-	case errors.As(err, &e):
+	case exited:
 		return e.Code
 	}
 	return -1
@@ -159,13 +159,13 @@ func (o OS) Run(ctx context.Context, call Call) (Output, error) {
 	output := Output{Stdout: stdout.b.Bytes(), Stderr: stderr.b.Bytes()}
 
 	// The order matters: too much output cancels ctx, and the end of ctx kills the program.
-	var exit *exec.ExitError
+	exit, exited := errors.AsType[*exec.ExitError](err)
 	switch {
 	case stdout.full || stderr.full:
 		return output, fmt.Errorf("%s: %w (over %d bytes)", name, ErrOutputTooLarge, limit)
 	case ctx.Err() != nil:
 		return output, fmt.Errorf("%s: %w", name, ctx.Err())
-	case errors.As(err, &exit):
+	case exited:
 		return output, &ExitError{Program: name, Code: exit.ExitCode(), Stderr: tail(output.Stderr)}
 	case err != nil:
 		return output, fmt.Errorf("starting %s: %w", name, err)

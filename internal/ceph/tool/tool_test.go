@@ -96,8 +96,7 @@ func TestStdin(t *testing.T) {
 
 func TestExitCode(t *testing.T) {
 	_, err := OS{}.Run(t.Context(), helperCall(t, "fail"))
-	var e *ExitError
-	if !errors.As(err, &e) || e.Code != 22 || Code(err) != 22 {
+	if e, ok := errors.AsType[*ExitError](err); !ok || e.Code != 22 || Code(err) != 22 {
 		t.Fatalf("error = %v, want an ExitError with code 22", err)
 	}
 	if !errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOENT) {

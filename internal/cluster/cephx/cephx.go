@@ -127,6 +127,6 @@ func CSIKeyType(spec cephv1.ClusterCephxConfig, entities []auth.Entity) cephv1.C
 // NotAllowed reports whether Ceph refused to create an aes key. It keeps doing so for up to five
 // seconds after the cipher was allowed.
 func NotAllowed(err error) bool {
-	var refusal *ceph.Error
-	return errors.As(err, &refusal) && strings.Contains(refusal.Status, "insecure key type")
+	refusal, ok := errors.AsType[*ceph.Error](err)
+	return ok && strings.Contains(refusal.Status, "insecure key type")
 }

@@ -131,8 +131,7 @@ func (s Set) refusal(err error) string {
 	if s.Value.FromSecret {
 		return from + ": Ceph rejected the option or the value in the Secret"
 	}
-	var cephErr *ceph.Error
-	if errors.As(err, &cephErr) && cephErr.Status != "" {
+	if cephErr, ok := errors.AsType[*ceph.Error](err); ok && cephErr.Status != "" {
 		return from + ": " + cephErr.Status
 	}
 	return from + ": " + err.Error()

@@ -94,7 +94,7 @@ func TestBadSettings(t *testing.T) {
 			t.Fatalf("%v", problems)
 		}
 		_, err := DaemonSet(operator(), s)
-		if bad := (*KeyError)(nil); !errors.As(err, &bad) || bad.Key != key {
+		if bad, ok := errors.AsType[*KeyError](err); !ok || bad.Key != key {
 			t.Errorf("%s=%q: error = %v, want a KeyError for that key", key, value, err)
 		}
 	}

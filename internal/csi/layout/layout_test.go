@@ -366,8 +366,7 @@ func TestRefused(t *testing.T) {
 			in := input(csiv1.RBDDriver, option{})
 			tt.edit(&in)
 			_, err := layout.Build(in)
-			var fieldErr *layout.FieldError
-			if !errors.As(err, &fieldErr) || fieldErr.Field != tt.wantField || !strings.Contains(fieldErr.Message, tt.wantText) {
+			if fieldErr, ok := errors.AsType[*layout.FieldError](err); !ok || fieldErr.Field != tt.wantField || !strings.Contains(fieldErr.Message, tt.wantText) {
 				t.Errorf("got %v, want %s: ...%s...", err, tt.wantField, tt.wantText)
 			}
 		})

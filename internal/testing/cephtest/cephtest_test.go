@@ -480,9 +480,9 @@ func TestFaults(t *testing.T) {
 	}
 
 	c.Inject(Fault{Prefix: "osd dump", Truncate: 20, Times: 1})
-	var decodeErr *ceph.DecodeError
-	if _, err := o.Dump(ctx); !errors.As(err, &decodeErr) {
-		t.Errorf("with a truncated reply: got %v, want a DecodeError", err)
+	_, truncated := o.Dump(ctx)
+	if _, ok := errors.AsType[*ceph.DecodeError](truncated); !ok {
+		t.Errorf("with a truncated reply: got %v, want a DecodeError", truncated)
 	}
 
 	remove := c.Inject(Fault{Prefix: "osd safe-to-destroy", Answer: []byte(`{"safe_to_destroy":[1],"active":[],"missing_stats":[],"stored_pgs":[]}`)})

@@ -98,8 +98,7 @@ func TestAbandonedCommandDelaysTheNext(t *testing.T) {
 		dump := ceph.Query("osd dump").WithTimeout(time.Second)
 		began := time.Now()
 
-		var gaveUp *ceph.UnreachableError
-		if _, err := mon.Mon(t.Context(), dump); !errors.As(err, &gaveUp) {
+		if _, err := mon.Mon(t.Context(), dump); !ceph.Unreachable(err) {
 			t.Fatalf("a slow dump returned %v, want a timeout", err)
 		}
 		if _, err := mon.Mgr(t.Context(), ceph.Query("pg stat")); err != nil || time.Since(began) != time.Second {

@@ -205,8 +205,7 @@ reaches the guest's address, such as a mon that runs there, and nothing else.`,
 				return notRun{fmt.Errorf("running %s: %w", args[0], err)}
 			}
 			err = cmd.Wait()
-			var ended *exec.ExitError
-			if errors.As(err, &ended) && ended.Exited() {
+			if ended, ok := errors.AsType[*exec.ExitError](err); ok && ended.Exited() {
 				return exitCode(ended.ExitCode())
 			}
 			return err

@@ -37,9 +37,8 @@ func run(ctx context.Context, args []string) int {
 	if err == nil {
 		return 0
 	}
-	var coded exitCoder
 	// Do not propagate the exit codes of internal subprocesses.
-	if errors.As(err, &coded) && !isProgram(coded) {
+	if coded, ok := errors.AsType[exitCoder](err); ok && !isProgram(coded) {
 		if msg := coded.Error(); msg != "" {
 			fmt.Fprintln(os.Stderr, oneLine(msg))
 		}

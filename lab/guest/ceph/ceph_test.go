@@ -96,8 +96,7 @@ func TestBootstrap(t *testing.T) {
 func TestBootstrapFails(t *testing.T) {
 	g := newFake(map[string]guest.Result{"ceph-mon --mkfs": {ExitCode: 1, Stderr: "one\nno space left\n\n"}})
 	_, err := Bootstrap(t.Context(), g, nil)
-	var failed *CommandError
-	if !errors.As(err, &failed) || failed.Result.ExitCode != 1 || !strings.HasSuffix(err.Error(), "exit code 1: no space left") {
+	if failed, ok := errors.AsType[*CommandError](err); !ok || failed.Result.ExitCode != 1 || !strings.HasSuffix(err.Error(), "exit code 1: no space left") {
 		t.Errorf("err = %v", err)
 	}
 }

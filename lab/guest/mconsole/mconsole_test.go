@@ -113,8 +113,7 @@ func TestCall(t *testing.T) {
 
 func TestCallRefused(t *testing.T) {
 	_, err := Call(t.Context(), fakeKernel(t, answer(1, 0, "device busy", 11)), "remove ubd1")
-	var refused *CommandError
-	if !errors.As(err, &refused) || refused.Message != "device busy" {
+	if refused, ok := errors.AsType[*CommandError](err); !ok || refused.Message != "device busy" {
 		t.Errorf("err = %v", err)
 	}
 }
@@ -129,8 +128,7 @@ func TestCallTimeout(t *testing.T) {
 
 func TestCallNoListener(t *testing.T) {
 	_, err := Call(t.Context(), filepath.Join(t.TempDir(), "m"), "version")
-	var refused *CommandError
-	if err == nil || errors.As(err, &refused) {
+	if _, ok := errors.AsType[*CommandError](err); err == nil || ok {
 		t.Errorf("err = %v", err)
 	}
 }

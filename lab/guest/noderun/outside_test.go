@@ -61,8 +61,7 @@ func (o outside) Exec(ctx context.Context, argv ...string) (guest.Result, error)
 		return guest.Result{}, fmt.Errorf("running %s beside the guest: %w", argv[0], err)
 	}
 	err = cmd.Wait()
-	var exit *exec.ExitError
-	if err != nil && (!errors.As(err, &exit) || exit.ExitCode() < 0) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); err != nil && (!ok || exit.ExitCode() < 0) {
 		return guest.Result{}, fmt.Errorf("running %s beside the guest: %w\n%s", argv[0], err, errOut.String())
 	}
 	return guest.Result{ExitCode: cmd.ProcessState.ExitCode(), Stdout: out.String(), Stderr: errOut.String()}, nil

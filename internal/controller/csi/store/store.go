@@ -252,8 +252,8 @@ func IsNamespaceTerminating(err error) bool {
 	if apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		return true
 	}
-	var status apierrors.APIStatus
-	return apierrors.IsNotFound(err) && errors.As(err, &status) && status.Status().Details != nil && status.Status().Details.Kind == "namespaces"
+	status, ok := errors.AsType[*apierrors.StatusError](err)
+	return apierrors.IsNotFound(err) && ok && status.Status().Details != nil && status.Status().Details.Kind == "namespaces"
 }
 
 // Empty returns a placeholder primary resource for a namespace without the ConfigMap.

@@ -58,8 +58,8 @@ func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
 
 // waitIfRefused converts Ceph's EBUSY and EAGAIN into a wait.
 func waitIfRefused(err error) error {
-	var cephErr *ceph.Error
-	if !errors.As(err, &cephErr) {
+	cephErr, ok := errors.AsType[*ceph.Error](err)
+	if !ok {
 		return err
 	}
 	if cephErr.Errno == syscall.EBUSY || cephErr.Errno == syscall.EAGAIN {

@@ -14,8 +14,7 @@ func TestBadPatternNamesTheField(t *testing.T) {
 		"devicePathFilter": {PathFilter: strings.Repeat("a", maxPattern+1)},
 	} {
 		_, err := Compile(sel)
-		var fe *FieldError
-		if !errors.As(err, &fe) || fe.Field != field {
+		if fe, ok := errors.AsType[*FieldError](err); !ok || fe.Field != field {
 			t.Errorf("error %v, want one about %s", err, field)
 		}
 	}

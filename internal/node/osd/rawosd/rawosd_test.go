@@ -244,8 +244,7 @@ func TestNoLongerBlank(t *testing.T) {
 			} else {
 				err = w.maker().Make(t.Context(), w.disk(), "ssd")
 			}
-			var taken *NotBlankError
-			if !errors.As(err, &taken) || !strings.Contains(err.Error(), "Has a FileSystem") {
+			if _, ok := errors.AsType[*NotBlankError](err); !ok || !strings.Contains(err.Error(), "Has a FileSystem") {
 				t.Errorf("%s, renewed %v: %v; want a NotBlankError with the reason", c.name, renew, err)
 			}
 			if w.calls["ceph-osd"] != c.nth-1 || len(w.blankChecks) != c.nth || len(w.blankChecks[0]) != 2 || !strings.Contains(w.blankChecks[0][1], "osd new") {

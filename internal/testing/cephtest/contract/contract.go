@@ -103,12 +103,12 @@ func Run(t *testing.T, c ceph.Commander, o Options) {
 func (s *suite) send(t *testing.T, to ceph.Target, errno syscall.Errno, cmd ceph.Command) ceph.Reply {
 	t.Helper()
 	r, err := ceph.Do(context.Background(), s.c, to, cmd)
-	var e *ceph.Error
+	e, fromCeph := errors.AsType[*ceph.Error](err)
 	switch {
 	case err == nil && errno == 0:
 	case err == nil:
 		t.Errorf("%v: succeeded (%s), want %v", cmd, r.Status, errno)
-	case !errors.As(err, &e):
+	case !fromCeph:
 		t.Fatalf("%v: %v", cmd, err)
 	case e.Errno != errno:
 		t.Errorf("%v: %v, want %v", cmd, err, wantErrno(errno))
