@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
@@ -114,7 +113,7 @@ func TestRolloutBuildsOnlyChangedDaemons(t *testing.T) {
 			g.Daemons = append(g.Daemons, rollout.Daemon{Name: name, Live: live, Recipe: &rollout.Recipe{Inputs: image, Build: func() *appsv1.Deployment {
 				built.Insert(i)
 				d := &appsv1.Deployment{Namespace: "ns", Name: name}
-				d.Spec.Replicas = ptr.To[int32](1)
+				d.Spec.Replicas = new(int32(1))
 				d.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"id": name}}
 				d.Spec.Template.Labels = map[string]string{"id": name}
 				d.Spec.Template.Spec.Containers = []corev1.Container{{Name: "daemon", Image: image}}

@@ -17,7 +17,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 )
 
 // toMap converts typed objects directly. The result must equal that of a JSON round trip, or the hashes would differ and an
@@ -29,15 +28,15 @@ func TestToMapMatchesJSON(t *testing.T) {
 	timestamp := metav1.NewTime(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
 	meta := metav1.ObjectMeta{
 		Namespace: "ns", Name: "a", UID: "u", Generation: 3, ResourceVersion: "7", Labels: map[string]string{"a": "<b>&"}, Annotations: map[string]string{},
-		CreationTimestamp: timestamp, DeletionTimestamp: &timestamp, DeletionGracePeriodSeconds: ptr.To[int64](0), Finalizers: []string{"x"},
+		CreationTimestamp: timestamp, DeletionTimestamp: &timestamp, DeletionGracePeriodSeconds: new(int64(0)), Finalizers: []string{"x"},
 		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "K", Name: "n", UID: "o", Controller: new(false)}},
 		ManagedFields:   []metav1.ManagedFieldsEntry{{Manager: "m", Time: &timestamp, FieldsV1: metav1.NewFieldsV1(`{"f:a":{}}`)}},
 	}
 
 	quantity := resource.MustParse("1000m")
 	pod := corev1.PodSpec{
-		NodeSelector: map[string]string{"x": "y"}, Tolerations: []corev1.Toleration{{Key: "k", TolerationSeconds: ptr.To[int64](5)}},
-		SecurityContext: &corev1.PodSecurityContext{RunAsUser: ptr.To[int64](167), Sysctls: nil},
+		NodeSelector: map[string]string{"x": "y"}, Tolerations: []corev1.Toleration{{Key: "k", TolerationSeconds: new(int64(5))}},
+		SecurityContext: &corev1.PodSecurityContext{RunAsUser: new(int64(167)), Sysctls: nil},
 		Affinity:        &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{}},
 		Containers: []corev1.Container{{
 			Name: "c",
@@ -49,12 +48,12 @@ func TestToMapMatchesJSON(t *testing.T) {
 			Ports:           []corev1.ContainerPort{{ContainerPort: 3300}},
 			StartupProbe:    &corev1.Probe{HTTPGet: &corev1.HTTPGetAction{Port: intstr.FromString("http")}, FailureThreshold: 3},
 			LivenessProbe:   &corev1.Probe{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(80)}},
-			VolumeMounts:    []corev1.VolumeMount{{Name: "v", MountPath: "/v", MountPropagation: ptr.To(corev1.MountPropagationBidirectional)}},
+			VolumeMounts:    []corev1.VolumeMount{{Name: "v", MountPath: "/v", MountPropagation: new(corev1.MountPropagationBidirectional)}},
 			SecurityContext: &corev1.SecurityContext{Privileged: new(true), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}},
 		}},
 		Volumes: []corev1.Volume{
 			{Name: "v", EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: &quantity}},
-			{Name: "p", Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{}, DefaultMode: ptr.To[int32](0o400)}},
+			{Name: "p", Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{}, DefaultMode: new(int32(0o400))}},
 		},
 	}
 	template := corev1.PodTemplateSpec{Labels: map[string]string{"a": "b"}, Spec: pod}
@@ -62,14 +61,14 @@ func TestToMapMatchesJSON(t *testing.T) {
 	objects := []runtime.Object{
 		&appsv1.Deployment{
 			ObjectMeta: meta, Spec: appsv1.DeploymentSpec{
-				Replicas: ptr.To[int32](0), Selector: &metav1.LabelSelector{}, Template: template,
+				Replicas: new(int32(0)), Selector: &metav1.LabelSelector{}, Template: template,
 				Strategy: appsv1.DeploymentStrategy{RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromString("25%")), MaxUnavailable: new(intstr.FromInt32(0))}},
 			},
 			Status: appsv1.DeploymentStatus{Conditions: []appsv1.DeploymentCondition{{Type: "Available", LastUpdateTime: timestamp}}},
 		},
 		&appsv1.Deployment{},
 		&appsv1.DaemonSet{Spec: appsv1.DaemonSetSpec{Template: template}},
-		&batchv1.Job{ObjectMeta: meta, Spec: batchv1.JobSpec{Template: template, BackoffLimit: ptr.To[int32](6)}, Status: batchv1.JobStatus{StartTime: &timestamp}},
+		&batchv1.Job{ObjectMeta: meta, Spec: batchv1.JobSpec{Template: template, BackoffLimit: new(int32(6))}, Status: batchv1.JobStatus{StartTime: &timestamp}},
 		&batchv1.CronJob{Spec: batchv1.CronJobSpec{Schedule: "@daily", JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: template}}}},
 		&corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"k": {0, 255, 1}, "empty": {}, "nil": nil}, StringData: map[string]string{"s": "t"}, Type: "x"},
 		&corev1.ConfigMap{Data: map[string]string{"a": "\u2028\x7f"}, BinaryData: map[string][]byte{"b": []byte("c")}, Immutable: new(false)},
@@ -81,7 +80,7 @@ func TestToMapMatchesJSON(t *testing.T) {
 		&discoveryv1.EndpointSlice{
 			AddressType: "IPv4",
 			Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{"1.2.3.4"}, Conditions: discoveryv1.EndpointConditions{Ready: new(true)}}},
-			Ports:       []discoveryv1.EndpointPort{{Port: ptr.To[int32](3300)}},
+			Ports:       []discoveryv1.EndpointPort{{Port: new(int32(3300))}},
 		},
 		&networkingv1.NetworkPolicy{Spec: networkingv1.NetworkPolicySpec{PodSelector: metav1.LabelSelector{}, Ingress: []networkingv1.NetworkPolicyIngressRule{{}}}},
 		&storagev1.StorageClass{Provisioner: "p", Parameters: map[string]string{"a": "b"}, AllowVolumeExpansion: new(true)},

@@ -26,7 +26,6 @@ import (
 	toolscache "k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	ctrlconfig "sigs.k8s.io/controller-runtime/pkg/client/config"
@@ -386,7 +385,7 @@ func (p *process) newManager(watched scope) (ctrl.Manager, error) {
 		RetryPeriod:   new(retryPeriod),
 
 		// Let running reconciles finish their current effect.
-		GracefulShutdownTimeout: ptr.To(20 * time.Second),
+		GracefulShutdownTimeout: new(20 * time.Second),
 		Controller: config.Controller{
 			// Sync caches while waiting for the lease, for fast failover.
 			EnableWarmup: new(true),

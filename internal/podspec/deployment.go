@@ -8,7 +8,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -141,7 +140,7 @@ func Deployment(cluster Cluster, daemon Daemon, pod corev1.PodSpec, user User) *
 		Name: daemon.Name, Namespace: cluster.Namespace, Labels: labels, Annotations: userAnnotations,
 		OwnerReferences: owners(cluster),
 		Spec: appsv1.DeploymentSpec{
-			Replicas:             ptr.To[int32](1),
+			Replicas:             new(int32(1)),
 			RevisionHistoryLimit: cluster.RevisionHistoryLimit,
 			Strategy:             appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},
 			Selector:             &metav1.LabelSelector{MatchLabels: Selector(cluster, daemon)},

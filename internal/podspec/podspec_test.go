@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -84,7 +83,7 @@ func TestDeploymentGolden(t *testing.T) {
 	full.IPv6 = true
 	full.CephUID = 167
 	full.Connections = &Connections{Msgr2: true, Encryption: true}
-	full.RevisionHistoryLimit = ptr.To[int32](3)
+	full.RevisionHistoryLimit = new(int32(3))
 	full.LogCollector = &LogCollector{Periodicity: "daily", MaxSize: "500M", Resources: corev1.ResourceRequirements{
 		Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("100Mi")},
 	}}
@@ -318,8 +317,8 @@ func TestProbesAllowTheStartupAskedFor(t *testing.T) {
 
 func TestAddUnreachableToleration(t *testing.T) {
 	const key = "node.kubernetes.io/unreachable"
-	ours := corev1.Toleration{Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: ptr.To[int64](5)}
-	longer := corev1.Toleration{Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: ptr.To[int64](600)}
+	ours := corev1.Toleration{Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: new(int64(5))}
+	longer := corev1.Toleration{Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: new(int64(600))}
 	other := corev1.Toleration{Key: "storage", Operator: corev1.TolerationOpExists}
 	onlySchedule := corev1.Toleration{Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}
 	everything := corev1.Toleration{Operator: corev1.TolerationOpExists}

@@ -2,7 +2,6 @@ package podspec
 
 import (
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 )
 
 // nobody is a user that owns no file in any image.
@@ -45,8 +44,8 @@ func ChownSecurityContext(c Cluster) *corev1.SecurityContext {
 		return &corev1.SecurityContext{Privileged: new(true)}
 	}
 	security := withCapabilities("CHOWN", "DAC_OVERRIDE", "FOWNER", "SETGID", "SETUID")
-	security.RunAsUser = ptr.To[int64](0)
-	security.RunAsGroup = ptr.To[int64](0)
+	security.RunAsUser = new(int64(0))
+	security.RunAsGroup = new(int64(0))
 	return security
 }
 

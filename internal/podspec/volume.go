@@ -2,7 +2,6 @@ package podspec
 
 import (
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -16,7 +15,7 @@ func Volumes(cluster Cluster, daemon Daemon) []corev1.Volume {
 	host := func(name, path string) corev1.Volume {
 		return corev1.Volume{
 			Name:     name,
-			HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)},
+			HostPath: &corev1.HostPathVolumeSource{Path: path, Type: new(corev1.HostPathDirectoryOrCreate)},
 		}
 	}
 
@@ -49,10 +48,10 @@ func Volumes(cluster Cluster, daemon Daemon) []corev1.Volume {
 // ConfigVolume is the user's ceph.conf.
 func ConfigVolume() corev1.Volume {
 	return corev1.Volume{Name: VolumeConfig, Projected: &corev1.ProjectedVolumeSource{
-		DefaultMode: ptr.To[int32](0o644),
+		DefaultMode: new(int32(0o644)),
 		Sources: []corev1.VolumeProjection{{ConfigMap: &corev1.ConfigMapProjection{
 			Name:  ConfigOverride,
-			Items: []corev1.KeyToPath{{Key: "config", Path: "ceph.conf", Mode: ptr.To[int32](0o444)}},
+			Items: []corev1.KeyToPath{{Key: "config", Path: "ceph.conf", Mode: new(int32(0o444))}},
 		}}},
 	}}
 }
@@ -61,7 +60,7 @@ func ConfigVolume() corev1.Volume {
 func KeyringVolume(secret string) corev1.Volume {
 	return corev1.Volume{
 		Name:   VolumeKeyring,
-		Secret: &corev1.SecretVolumeSource{SecretName: secret, DefaultMode: ptr.To[int32](0o444)},
+		Secret: &corev1.SecretVolumeSource{SecretName: secret, DefaultMode: new(int32(0o444))},
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -37,7 +36,7 @@ func everyKind(ns string) []client.Object {
 			ServiceAccountName: "sa", HostNetwork: true, DNSPolicy: corev1.DNSClusterFirstWithHostNet, PriorityClassName: "system-node-critical",
 			SecurityContext: &corev1.PodSecurityContext{},
 			Affinity:        &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "x", Operator: "In", Values: []string{"y"}}}}}}}},
-			Tolerations:     []corev1.Toleration{{Operator: corev1.TolerationOpExists}, {Key: "a", Operator: corev1.TolerationOpExists, TolerationSeconds: ptr.To[int64](5), Effect: "NoExecute"}},
+			Tolerations:     []corev1.Toleration{{Operator: corev1.TolerationOpExists}, {Key: "a", Operator: corev1.TolerationOpExists, TolerationSeconds: new(int64(5)), Effect: "NoExecute"}},
 			TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{
 				MaxSkew: 1, TopologyKey: "kubernetes.io/hostname", WhenUnsatisfiable: "DoNotSchedule", LabelSelector: selector}},
 			InitContainers: []corev1.Container{{Name: "init", Image: "image", Command: []string{"x"}, VolumeMounts: []corev1.VolumeMount{{Name: "tmp", MountPath: "/tmp"}}}},
@@ -55,16 +54,16 @@ func everyKind(ns string) []client.Object {
 					FailureThreshold: 720, PeriodSeconds: 1},
 				LivenessProbe:   &corev1.Probe{Exec: &corev1.ExecAction{Command: []string{"x"}}},
 				ReadinessProbe:  &corev1.Probe{HTTPGet: &corev1.HTTPGetAction{Port: intstr.FromString("v2"), Path: "/"}},
-				SecurityContext: &corev1.SecurityContext{Privileged: new(true), RunAsUser: ptr.To[int64](0), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}},
+				SecurityContext: &corev1.SecurityContext{Privileged: new(true), RunAsUser: new(int64(0)), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}},
 				VolumeMounts:    []corev1.VolumeMount{{Name: "tmp", MountPath: "/tmp"}, {Name: "conf", MountPath: "/etc/ceph", ReadOnly: true}},
 			}},
 			Volumes: []corev1.Volume{
 				{Name: "tmp", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 				{Name: "mem", EmptyDir: &corev1.EmptyDirVolumeSource{Medium: "Memory", SizeLimit: resource.NewQuantity(1<<20, resource.BinarySI)}},
 				{Name: "dev", HostPath: &corev1.HostPathVolumeSource{Path: "/dev"}},
-				{Name: "dir", HostPath: &corev1.HostPathVolumeSource{Path: "/var/lib/rook", Type: ptr.To(corev1.HostPathDirectoryOrCreate)}},
-				{Name: "conf", Projected: &corev1.ProjectedVolumeSource{DefaultMode: ptr.To[int32](0o400), Sources: []corev1.VolumeProjection{
-					{ConfigMap: &corev1.ConfigMapProjection{Name: "c", Items: []corev1.KeyToPath{{Key: "config", Path: "ceph.conf", Mode: ptr.To[int32](0o444)}}}},
+				{Name: "dir", HostPath: &corev1.HostPathVolumeSource{Path: "/var/lib/rook", Type: new(corev1.HostPathDirectoryOrCreate)}},
+				{Name: "conf", Projected: &corev1.ProjectedVolumeSource{DefaultMode: new(int32(0o400)), Sources: []corev1.VolumeProjection{
+					{ConfigMap: &corev1.ConfigMapProjection{Name: "c", Items: []corev1.KeyToPath{{Key: "config", Path: "ceph.conf", Mode: new(int32(0o444))}}}},
 					{Secret: &corev1.SecretProjection{Name: "s"}}}}},
 			},
 		},
@@ -73,18 +72,18 @@ func everyKind(ns string) []client.Object {
 	job := pod.DeepCopy()
 	job.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
 	return []client.Object{
-		&appsv1.Deployment{ObjectMeta: meta("deploy"), Spec: appsv1.DeploymentSpec{Replicas: ptr.To[int32](1), Selector: selector, Template: pod,
-			Strategy: appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType}, RevisionHistoryLimit: ptr.To[int32](0)}},
-		&appsv1.Deployment{ObjectMeta: meta("stopped"), Spec: appsv1.DeploymentSpec{Replicas: ptr.To[int32](0), Selector: selector, Template: pod}},
+		&appsv1.Deployment{ObjectMeta: meta("deploy"), Spec: appsv1.DeploymentSpec{Replicas: new(int32(1)), Selector: selector, Template: pod,
+			Strategy: appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType}, RevisionHistoryLimit: new(int32(0))}},
+		&appsv1.Deployment{ObjectMeta: meta("stopped"), Spec: appsv1.DeploymentSpec{Replicas: new(int32(0)), Selector: selector, Template: pod}},
 		&appsv1.DaemonSet{ObjectMeta: meta("ds"), Spec: appsv1.DaemonSetSpec{Selector: selector, Template: pod,
 			UpdateStrategy: appsv1.DaemonSetUpdateStrategy{Type: appsv1.RollingUpdateDaemonSetStrategyType, RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromString("10%"))}}}},
-		&batchv1.Job{ObjectMeta: meta("job"), Spec: batchv1.JobSpec{Template: *job, BackoffLimit: ptr.To[int32](3), ActiveDeadlineSeconds: ptr.To[int64](60)}},
+		&batchv1.Job{ObjectMeta: meta("job"), Spec: batchv1.JobSpec{Template: *job, BackoffLimit: new(int32(3)), ActiveDeadlineSeconds: new(int64(60))}},
 		&batchv1.CronJob{ObjectMeta: meta("cron"), Spec: batchv1.CronJobSpec{Schedule: "0 0 * * *", JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: *job}}}},
 		&corev1.Service{ObjectMeta: meta("svc"), Spec: corev1.ServiceSpec{Selector: map[string]string{"app": "a"}, PublishNotReadyAddresses: true,
 			Ports: []corev1.ServicePort{{Name: "v1", Port: 6789, TargetPort: intstr.FromInt32(6789), Protocol: "TCP"}, {Name: "v2", Port: 3300}}}},
 		&corev1.Service{ObjectMeta: meta("headless"), Spec: corev1.ServiceSpec{ClusterIP: "None", Ports: []corev1.ServicePort{{Name: "x", Port: 1}}}},
 		&discoveryv1.EndpointSlice{ObjectMeta: meta("slice"), AddressType: "IPv4",
-			Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.0.0.1"}}}, Ports: []discoveryv1.EndpointPort{{Name: new("v2"), Port: ptr.To[int32](3300)}}},
+			Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.0.0.1"}}}, Ports: []discoveryv1.EndpointPort{{Name: new("v2"), Port: new(int32(3300))}}},
 		&corev1.Secret{ObjectMeta: meta("secret"), Type: "kubernetes.io/rook", StringData: map[string]string{"fsid": "x", "empty": ""}},
 		&corev1.ConfigMap{ObjectMeta: meta("cm"), Data: map[string]string{"data": "a=1.2.3.4:3300", "empty": ""}, BinaryData: map[string][]byte{"b": {0, 255}}},
 		&corev1.ServiceAccount{ObjectMeta: meta("sa"), ImagePullSecrets: []corev1.LocalObjectReference{{Name: "pull"}}},
@@ -96,7 +95,7 @@ func everyKind(ns string) []client.Object {
 		&networkingv1.NetworkPolicy{ObjectMeta: meta("np"), Spec: networkingv1.NetworkPolicySpec{PolicyTypes: []networkingv1.PolicyType{"Ingress"},
 			Ingress: []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{}}}, Ports: []networkingv1.NetworkPolicyPort{{Port: new(intstr.FromInt32(1))}}}}}},
 		&storagev1.StorageClass{ObjectMeta: global("sc"), Provisioner: "rook-ceph.rbd.csi.ceph.com", Parameters: map[string]string{"pool": "p"}, AllowVolumeExpansion: new(true)},
-		&storagev1.CSIDriver{ObjectMeta: global("driver"), Spec: storagev1.CSIDriverSpec{AttachRequired: new(true), FSGroupPolicy: ptr.To(storagev1.FileFSGroupPolicy)}},
+		&storagev1.CSIDriver{ObjectMeta: global("driver"), Spec: storagev1.CSIDriverSpec{AttachRequired: new(true), FSGroupPolicy: new(storagev1.FileFSGroupPolicy)}},
 		&rbacv1.ClusterRole{ObjectMeta: global("cr"), Rules: []rbacv1.PolicyRule{{NonResourceURLs: []string{"/x"}, Verbs: []string{"get"}}}},
 		&corev1.PersistentVolume{ObjectMeta: global("pv"), Spec: corev1.PersistentVolumeSpec{Capacity: corev1.ResourceList{"storage": resource.MustParse("1024Gi")},
 			AccessModes: []corev1.PersistentVolumeAccessMode{"ReadWriteOnce"}, PersistentVolumeSource: corev1.PersistentVolumeSource{Local: &corev1.LocalVolumeSource{Path: "/x"}},

@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	"github.com/castellan-storage/castellan/internal/node/pod/discover"
@@ -86,7 +85,7 @@ func DaemonSet(operator Operator, config settings.Settings) (*appsv1.DaemonSet, 
 		Volumes: []corev1.Volume{
 			{
 				Name:     "run-udev",
-				HostPath: &corev1.HostPathVolumeSource{Path: "/run/udev", Type: ptr.To(corev1.HostPathDirectoryOrCreate)},
+				HostPath: &corev1.HostPathVolumeSource{Path: "/run/udev", Type: new(corev1.HostPathDirectoryOrCreate)},
 			},
 		},
 	}

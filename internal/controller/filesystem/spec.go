@@ -9,7 +9,6 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
@@ -135,7 +134,7 @@ func mdsBudget(c podspec.Cluster, filesystem *cephv1.CephFilesystem) *policyv1.P
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MinAvailable:               new(intstr.FromInt32(int32(filesystem.Spec.MetadataServer.DaemonCount() - 1))),
 			Selector:                   &metav1.LabelSelector{MatchLabels: map[string]string{names.FilesystemLabel: filesystem.Name}},
-			UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow),
+			UnhealthyPodEvictionPolicy: new(policyv1.AlwaysAllow),
 		},
 	}
 }

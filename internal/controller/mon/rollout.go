@@ -9,7 +9,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/budget"
@@ -137,7 +136,7 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 	}
 
 	if s.State.Mons[id].Stopped {
-		desired.Spec.Replicas = ptr.To[int32](0)
+		desired.Spec.Replicas = new(int32(0))
 	}
 	return desired
 }

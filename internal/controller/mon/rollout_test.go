@@ -8,7 +8,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/scheme"
-	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
@@ -66,7 +65,7 @@ func TestMaintenanceCopyFencesItsMon(t *testing.T) {
 		cl.Spec.Mon.Count = 1
 		for _, o := range objs {
 			if d, ok := o.(*appsv1.Deployment); ok {
-				d.Spec.Replicas = ptr.To[int32](0)
+				d.Spec.Replicas = new(int32(0))
 			}
 		}
 
@@ -89,7 +88,7 @@ func TestMonInMaintenanceIsListedAsOutOfQuorum(t *testing.T) {
 	for _, o := range objs {
 		if d, ok := o.(*appsv1.Deployment); ok && d.Name == spec.Name("b") {
 			d.Labels[names.DoNotReconcileLabel] = "true"
-			d.Spec.Replicas = ptr.To[int32](0)
+			d.Spec.Replicas = new(int32(0))
 		}
 	}
 

@@ -10,7 +10,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
@@ -198,7 +197,7 @@ func pollInterval(observed Observed) time.Duration {
 func planStart(observed Observed, step plan.Action, result *kit.Plan) {
 	for _, id := range step.IDs {
 		deployment := observed.Rollout.Unchanged(namePrefix + id)
-		deployment.Spec.Replicas = ptr.To[int32](1)
+		deployment.Spec.Replicas = new(int32(1))
 
 		// A mon that gets its node back also gets a new timeout, or it would be failed over before it has started.
 		if !observed.State.Mons[id].VacatedAt.IsZero() && observed.State.List.HasJoined(id) {
@@ -231,7 +230,7 @@ func planAnnotations(observed Observed, step plan.Action, result *kit.Plan) {
 			delete(deployment.Annotations, names.MonStoppedForFailoverAnnotation)
 		case plan.Vacate:
 			deployment.Annotations[names.MonStoppedForFailoverAnnotation] = now
-			deployment.Spec.Replicas = ptr.To[int32](0)
+			deployment.Spec.Replicas = new(int32(0))
 		case plan.MarkRemoving:
 			deployment.Annotations[names.MonRemovingAnnotation] = now
 		case plan.CancelRemoval:

@@ -120,7 +120,7 @@ func (in *daemonInputs) render(user podspec.User, live *appsv1.Deployment) *apps
 
 	// An OSD that was scaled to zero stays stopped.
 	if live != nil && ptr.Deref(live.Spec.Replicas, 1) == 0 {
-		want.Spec.Replicas = ptr.To[int32](0)
+		want.Spec.Replicas = new(int32(0))
 	}
 	return want
 }

@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 	"sigs.k8s.io/yaml"
 
@@ -198,7 +197,7 @@ func options() []option {
 				}
 				*ctrl(s) = csiv1.ControllerPluginSpec{
 					PodCommonSpec: common,
-					Replicas:      ptr.To[int32](3),
+					Replicas:      new(int32(3)),
 					DeploymentStrategy: &appsv1.DeploymentStrategy{
 						Type:          appsv1.RollingUpdateDeploymentStrategyType,
 						RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromInt32(0))},

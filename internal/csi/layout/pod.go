@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
@@ -117,7 +116,7 @@ func (d driver) kms() ([]corev1.Volume, []corev1.VolumeMount) {
 func oidcToken() corev1.Volume {
 	return corev1.Volume{Name: "oidc-token", Projected: &corev1.ProjectedVolumeSource{
 		Sources: []corev1.VolumeProjection{{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{
-			Path: "oidc-token", Audience: "ceph-csi-kms", ExpirationSeconds: ptr.To[int64](3600),
+			Path: "oidc-token", Audience: "ceph-csi-kms", ExpirationSeconds: new(int64(3600)),
 		}}},
 	}}
 }
@@ -160,7 +159,7 @@ func readOnly(name, path string) corev1.VolumeMount {
 }
 
 func bidirectional(name, path string) corev1.VolumeMount {
-	return corev1.VolumeMount{Name: name, MountPath: path, MountPropagation: ptr.To(corev1.MountPropagationBidirectional)}
+	return corev1.VolumeMount{Name: name, MountPath: path, MountPropagation: new(corev1.MountPropagationBidirectional)}
 }
 
 func fieldEnv(name, path string) corev1.EnvVar {
@@ -175,7 +174,7 @@ func privileged() *corev1.SecurityContext {
 // confined returns the security context for unprivileged containers.
 func confined() *corev1.SecurityContext {
 	return &corev1.SecurityContext{
-		RunAsNonRoot: new(true), RunAsUser: ptr.To[int64](65532), ReadOnlyRootFilesystem: new(true),
+		RunAsNonRoot: new(true), RunAsUser: new(int64(65532)), ReadOnlyRootFilesystem: new(true),
 		AllowPrivilegeEscalation: new(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 		SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 	}

@@ -19,7 +19,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes/scheme"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/names"
@@ -50,7 +49,7 @@ func (h *mirrorWebhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		mirror = 0
 	}
 	review.Response = &admissionv1.AdmissionResponse{
-		UID: review.Request.UID, Allowed: true, PatchType: ptr.To(admissionv1.PatchTypeJSONPatch),
+		UID: review.Request.UID, Allowed: true, PatchType: new(admissionv1.PatchTypeJSONPatch),
 		Patch: fmt.Appendf(nil, `[{"op":"replace","path":"/spec/template/spec/containers/0/image","value":"mirror%d/%s"}]`, mirror, path.Base(daemonContainer(&deployment).Image)),
 	}
 	_ = json.NewEncoder(w).Encode(review)
@@ -64,7 +63,7 @@ func installWebhook(w *world) *mirrorWebhook {
 	must(w.t, w.api.Create(w.t.Context(), &registration.MutatingWebhookConfiguration{
 		Name: w.Cluster.Namespace,
 		Webhooks: []registration.MutatingWebhook{{
-			Name: "mirror.example.com", SideEffects: ptr.To(registration.SideEffectClassNone), AdmissionReviewVersions: []string{"v1"},
+			Name: "mirror.example.com", SideEffects: new(registration.SideEffectClassNone), AdmissionReviewVersions: []string{"v1"},
 			NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"kubernetes.io/metadata.name": w.Cluster.Namespace}},
 			ClientConfig:      registration.WebhookClientConfig{URL: &srv.URL, CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw})},
 			Rules: []registration.RuleWithOperations{{

@@ -12,7 +12,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/budget"
@@ -379,7 +378,7 @@ func TestScalingKeepsTheTemplate(t *testing.T) {
 	w := newWorld(t, names.Mgr, "a b")
 	w.setImage("bad")
 	w.expect("a", ReasonNotRecovered)
-	w.edit("b", func(d *appsv1.Deployment) { d.Spec.Replicas = ptr.To[int32](0) })
+	w.edit("b", func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) })
 	w.expect("", ReasonNotRecovered)
 	if replicas(w.get("b")) != 1 {
 		t.Error("b was not scaled up")

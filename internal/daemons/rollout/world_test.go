@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/scheme"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -126,7 +125,7 @@ func (w *world) setImage(image string) {
 func (w *world) desired(name string) *appsv1.Deployment {
 	v := w.Cluster.Status.CephVersion
 	d := &appsv1.Deployment{Namespace: w.Cluster.Namespace, Name: name, Labels: map[string]string{"app": "rook-ceph-" + string(w.Type), names.CephVersionLabel: v.Version}}
-	d.Spec.Replicas = ptr.To[int32](1)
+	d.Spec.Replicas = new(int32(1))
 	d.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"name": name}}
 	d.Spec.Template.Labels = map[string]string{"name": name}
 	d.Spec.Template.Spec = corev1.PodSpec{NodeSelector: map[string]string{corev1.LabelHostname: name[:1]}, Containers: []corev1.Container{{Name: "daemon", Image: v.Image}}}

@@ -21,7 +21,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
@@ -135,7 +134,7 @@ func Daemon(cluster podspec.Cluster, mon Mon) podspec.Daemon {
 		daemon.DataSubPath = "data"
 	} else {
 		daemon.Data = &corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{
-			Path: cluster.DataDir + "/mon-" + mon.ID + "/data", Type: ptr.To(corev1.HostPathDirectoryOrCreate),
+			Path: cluster.DataDir + "/mon-" + mon.ID + "/data", Type: new(corev1.HostPathDirectoryOrCreate),
 		}}
 	}
 	return daemon
@@ -210,7 +209,7 @@ func (m Mon) tiedToNode() bool { return m.Claim == nil || m.HostNetwork }
 // key is absent during bootstrap and in another operator's ConfigMap.
 func joinedListVolume() corev1.Volume {
 	return corev1.Volume{Name: joinedVolume, ConfigMap: &corev1.ConfigMapVolumeSource{
-		Name: endpoints.ConfigMap, Optional: new(true), DefaultMode: ptr.To[int32](0o444),
+		Name: endpoints.ConfigMap, Optional: new(true), DefaultMode: new(int32(0o444)),
 		Items: []corev1.KeyToPath{{Key: endpoints.JoinedKey, Path: joinedFile}},
 	}}
 }
@@ -349,7 +348,7 @@ func Canary(cluster podspec.Cluster, mon Mon, user podspec.User) *corev1.Pod {
 	pod := corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever, HostNetwork: mon.HostNetwork,
 		ActiveDeadlineSeconds:         new(int64((30 * time.Minute).Seconds())),
-		TerminationGracePeriodSeconds: ptr.To[int64](0),
+		TerminationGracePeriodSeconds: new(int64(0)),
 		Containers: []corev1.Container{{
 			Name: "mon", Image: cluster.NodeImage, ImagePullPolicy: cluster.OwnPullPolicy, Command: []string{"castellan-node", "pause"},
 			Resources: user.Resources, SecurityContext: podspec.RestrictedSecurityContext(cluster), Ports: canaryPorts(mon),

@@ -9,7 +9,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kms"
@@ -54,12 +53,12 @@ func fetchKeys(cluster podspec.Cluster, pvc string, fields ...corev1.KeyToPath) 
 		{Name: "keys", EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}},
 		{
 			Name:   "key-secret",
-			Secret: &corev1.SecretVolumeSource{SecretName: kms.Prefix + pvc, Items: fields, DefaultMode: ptr.To[int32](0o444)},
+			Secret: &corev1.SecretVolumeSource{SecretName: kms.Prefix + pvc, Items: fields, DefaultMode: new(int32(0o444))},
 		},
 		// For Vault's Kubernetes auth.
 		{Name: "kms-login", Projected: &corev1.ProjectedVolumeSource{
-			DefaultMode: ptr.To[int32](0o444),
-			Sources:     []corev1.VolumeProjection{{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{Path: "token", ExpirationSeconds: ptr.To[int64](3600)}}},
+			DefaultMode: new(int32(0o444)),
+			Sources:     []corev1.VolumeProjection{{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{Path: "token", ExpirationSeconds: new(int64(3600))}}},
 		}},
 	}
 
@@ -83,7 +82,7 @@ func AddKeys(cluster podspec.Cluster, pod *corev1.PodSpec, pvc, container string
 	pod.Volumes = append(slices.Concat(pod.Volumes, volumes),
 		corev1.Volume{
 			Name:     cryptLocks.Name,
-			HostPath: &corev1.HostPathVolumeSource{Path: wire.CryptLockDir, Type: ptr.To(corev1.HostPathDirectoryOrCreate)},
+			HostPath: &corev1.HostPathVolumeSource{Path: wire.CryptLockDir, Type: new(corev1.HostPathDirectoryOrCreate)},
 		},
 	)
 
@@ -108,7 +107,7 @@ func Encrypt(cluster podspec.Cluster, pod *corev1.PodSpec, pvcs wire.PVCs) {
 	}
 
 	hold := luksContainer(cluster, holdContainer, "hold", mappings)
-	hold.RestartPolicy = ptr.To(corev1.ContainerRestartPolicyAlways)
+	hold.RestartPolicy = new(corev1.ContainerRestartPolicyAlways)
 	hold.VolumeMounts = append(hold.VolumeMounts, cryptLocks)
 
 	// If the OSD has resources, the sidecar needs some too, to keep the pod's QoS class and to satisfy a quota.
@@ -157,7 +156,7 @@ func KeyCheckJob(cluster podspec.Cluster, osd *appsv1.Deployment, name, fingerpr
 	job.Spec.PodFailurePolicy = &batchv1.PodFailurePolicy{Rules: []batchv1.PodFailurePolicyRule{{
 		Action: batchv1.PodFailurePolicyActionFailJob,
 		OnExitCodes: &batchv1.PodFailurePolicyOnExitCodesRequirement{
-			ContainerName: ptr.To(container), Operator: batchv1.PodFailurePolicyOnExitCodesOpIn, Values: []int32{wire.WrongKeyExitCode},
+			ContainerName: new(container), Operator: batchv1.PodFailurePolicyOnExitCodesOpIn, Values: []int32{wire.WrongKeyExitCode},
 		},
 	}}}
 	return job

@@ -220,7 +220,7 @@ func PVCJob(
 	main.VolumeMounts = append(main.VolumeMounts, corev1.VolumeMount{Name: "osd-key", MountPath: wire.KeyDir, ReadOnly: true})
 	pod.Volumes = append(pod.Volumes, corev1.Volume{
 		Name:   "osd-key",
-		Secret: &corev1.SecretVolumeSource{SecretName: name, DefaultMode: ptr.To[int32](0o400)},
+		Secret: &corev1.SecretVolumeSource{SecretName: name, DefaultMode: new(int32(0o400))},
 	})
 
 	labels := map[string]string{"app": PrepareApp, names.ClusterLabel: podInputs.Namespace, names.PVCLabel: volumes.Data, names.DeviceSetLabel: set.Name}
@@ -229,7 +229,7 @@ func PVCJob(
 	}
 	const retries = 2
 	job := podspec.Job(podInputs, name, labels, pod, user, retries, PrepareDeadline)
-	job.Spec.PodReplacementPolicy = ptr.To(batchv1.Failed) // two pods must not write at once
+	job.Spec.PodReplacementPolicy = new(batchv1.Failed) // two pods must not write at once
 	job.Labels[names.RequestLabel] = pods.Hash(job.Spec.Template, podInputs.NodeImage)
 	return job, nil
 }

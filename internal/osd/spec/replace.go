@@ -8,7 +8,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -190,7 +189,7 @@ func NodeJobOf(cluster podspec.Cluster, nodeJob NodeJob) (*batchv1.Job, error) {
 		env = append(env, podspec.MonEnv()...)
 		mounts = append(mounts, corev1.VolumeMount{Name: "bootstrap", MountPath: "/var/lib/ceph/bootstrap-osd", ReadOnly: true})
 		volumes = append(volumes, corev1.Volume{Name: "bootstrap", Secret: &corev1.SecretVolumeSource{
-			SecretName: BootstrapSecret, DefaultMode: ptr.To[int32](0o400), Items: []corev1.KeyToPath{{Key: "keyring", Path: "ceph.keyring"}},
+			SecretName: BootstrapSecret, DefaultMode: new(int32(0o400)), Items: []corev1.KeyToPath{{Key: "keyring", Path: "ceph.keyring"}},
 		}})
 	}
 

@@ -20,7 +20,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
@@ -173,7 +172,7 @@ func preparePod(cluster podspec.Cluster, command string, request any, user podsp
 			// In memory, because it briefly holds the keys of new OSDs.
 			corev1.Volume{Name: "osd-dirs", EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}},
 			corev1.Volume{Name: "bootstrap", Secret: &corev1.SecretVolumeSource{
-				SecretName: BootstrapSecret, DefaultMode: ptr.To[int32](0o400), Items: []corev1.KeyToPath{{Key: "keyring", Path: "ceph.keyring"}},
+				SecretName: BootstrapSecret, DefaultMode: new(int32(0o400)), Items: []corev1.KeyToPath{{Key: "keyring", Path: "ceph.keyring"}},
 			}},
 		),
 	}, err
@@ -182,7 +181,7 @@ func preparePod(cluster podspec.Cluster, command string, request any, user podsp
 // privileged is required because the device cgroup denies unprivileged containers access to host
 // disks.
 func privileged() *corev1.SecurityContext {
-	return &corev1.SecurityContext{Privileged: new(true), RunAsUser: ptr.To[int64](0)}
+	return &corev1.SecurityContext{Privileged: new(true), RunAsUser: new(int64(0))}
 }
 
 // DeviceMounts mounts DeviceVolumes.
@@ -200,8 +199,8 @@ func DeviceVolumes() []corev1.Volume {
 		return corev1.Volume{Name: name, HostPath: &corev1.HostPathVolumeSource{Path: path, Type: t}}
 	}
 	return []corev1.Volume{
-		host("devices", "/dev", nil), host("run-udev", "/run/udev", ptr.To(corev1.HostPathDirectoryOrCreate)),
-		host("lvm-locks", wire.LVMLockDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
+		host("devices", "/dev", nil), host("run-udev", "/run/udev", new(corev1.HostPathDirectoryOrCreate)),
+		host("lvm-locks", wire.LVMLockDir, new(corev1.HostPathDirectoryOrCreate)),
 	}
 }
 
@@ -229,7 +228,7 @@ func Daemon(cluster podspec.Cluster, osd OSD) podspec.Daemon {
 	daemon := podspec.Daemon{
 		Type: names.OSD, ID: id, Name: Name(osd.Record.ID), Key: cephv1.KeyOSD,
 		Data: &corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{
-			Path: fmt.Sprintf("%s/%s/%s_%s", cluster.DataDir, cluster.Namespace, cluster.FSID, osd.Record.UUID), Type: ptr.To(corev1.HostPathDirectoryOrCreate),
+			Path: fmt.Sprintf("%s/%s/%s_%s", cluster.DataDir, cluster.Namespace, cluster.FSID, osd.Record.UUID), Type: new(corev1.HostPathDirectoryOrCreate),
 		}},
 	}
 	if osd.Record.Volumes != nil {
@@ -284,7 +283,7 @@ func Deployment(cluster podspec.Cluster, osd OSD, user podspec.User) *appsv1.Dep
 		Containers:     []corev1.Container{osdContainer(cluster, daemon, osd, env, mounts, user)},
 		Volumes:        append(podspec.Volumes(cluster, daemon), DeviceVolumes()...),
 	}
-	pod.TerminationGracePeriodSeconds = ptr.To[int64](stopSeconds)
+	pod.TerminationGracePeriodSeconds = new(int64(stopSeconds))
 	podspec.Place(&pod, cephv1.Placement{Tolerations: user.Placement.Tolerations})
 	if osd.Record.Volumes != nil {
 		onPVCs(cluster, &pod, osd)
@@ -360,7 +359,7 @@ func osdContainer(
 
 	const maxStartupSeconds = 7200
 	startup, liveness := podspec.Probes(daemon, maxStartupSeconds)
-	liveness.TerminationGracePeriodSeconds = ptr.To[int64](hungStopSeconds)
+	liveness.TerminationGracePeriodSeconds = new(int64(hungStopSeconds))
 
 	command := podspec.ExecCommand("ceph-osd")
 	var readiness *corev1.Probe

@@ -8,7 +8,6 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
@@ -76,7 +75,7 @@ func Job(cluster podspec.Cluster, host Host, req task.Request, spec *cephv1.Clus
 			Resources:              user.Resources,
 			TerminationMessagePath: reportFile,
 			// The device cgroup only lets privileged containers open host disks.
-			SecurityContext: &corev1.SecurityContext{Privileged: new(true), RunAsUser: ptr.To[int64](0)},
+			SecurityContext: &corev1.SecurityContext{Privileged: new(true), RunAsUser: new(int64(0))},
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
 				{Name: "data-dir", MountPath: dataMount},
@@ -87,10 +86,10 @@ func Job(cluster podspec.Cluster, host Host, req task.Request, spec *cephv1.Clus
 		}},
 		Volumes: []corev1.Volume{
 			{Name: podspec.VolumeBin, EmptyDir: &corev1.EmptyDirVolumeSource{}},
-			hostPathVolume("lvm-locks", wire.LVMLockDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
-			hostPathVolume("data-dir", cluster.DataDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
+			hostPathVolume("lvm-locks", wire.LVMLockDir, new(corev1.HostPathDirectoryOrCreate)),
+			hostPathVolume("data-dir", cluster.DataDir, new(corev1.HostPathDirectoryOrCreate)),
 			hostPathVolume("devices", "/dev", nil),
-			hostPathVolume("run-udev", "/run/udev", ptr.To(corev1.HostPathDirectoryOrCreate)),
+			hostPathVolume("run-udev", "/run/udev", new(corev1.HostPathDirectoryOrCreate)),
 		},
 	}
 

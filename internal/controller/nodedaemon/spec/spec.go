@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
@@ -159,7 +158,7 @@ func CephExporter(cluster podspec.Cluster, exporter Exporter, place Place, keyVe
 	}
 
 	pod := corev1.PodSpec{
-		TerminationGracePeriodSeconds: ptr.To[int64](2),
+		TerminationGracePeriodSeconds: new(int64(2)),
 		InitContainers:                []corev1.Container{podspec.CopyBin(cluster)},
 		Containers: []corev1.Container{{
 			Name:            "ceph-exporter",
@@ -242,7 +241,7 @@ func binVolume() corev1.Volume {
 func hostVolume(name, path string) corev1.Volume {
 	return corev1.Volume{
 		Name:     name,
-		HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)},
+		HostPath: &corev1.HostPathVolumeSource{Path: path, Type: new(corev1.HostPathDirectoryOrCreate)},
 	}
 }
 
@@ -298,12 +297,12 @@ func CrashPruner(cluster podspec.Cluster, days uint, user podspec.User) *batchv1
 		Spec: batchv1.CronJobSpec{
 			Schedule:                   "0 0 * * *",
 			ConcurrencyPolicy:          batchv1.ForbidConcurrent,
-			StartingDeadlineSeconds:    ptr.To[int64](60),
-			SuccessfulJobsHistoryLimit: ptr.To[int32](1),
-			FailedJobsHistoryLimit:     ptr.To[int32](1),
+			StartingDeadlineSeconds:    new(int64(60)),
+			SuccessfulJobsHistoryLimit: new(int32(1)),
+			FailedJobsHistoryLimit:     new(int32(1)),
 			JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{
-				BackoffLimit:          ptr.To[int32](2),
-				ActiveDeadlineSeconds: ptr.To[int64](600),
+				BackoffLimit:          new(int32(2)),
+				ActiveDeadlineSeconds: new(int64(600)),
 				Template:              podspec.Template(labels, pod, user),
 			}},
 		},

@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -72,7 +71,7 @@ func TestGolden(t *testing.T) {
 	c := cluster()
 	ipv6 := cluster()
 	ipv6.IPv6, ipv6.HostNetwork = true, true
-	monitoring := cephv1.MonitoringSpec{Exporter: &cephv1.CephExporterSpec{PerfCountersPrioLimit: 0, StatsPeriodSeconds: 10, Port: ptr.To[int32](9999), HostNetwork: new(false)}}
+	monitoring := cephv1.MonitoringSpec{Exporter: &cephv1.CephExporterSpec{PerfCountersPrioLimit: 0, StatsPeriodSeconds: 10, Port: new(int32(9999)), HostNetwork: new(false)}}
 	for name, obj := range map[string]any{
 		"crash-collector":  CrashCollector(c, place(), "42", user()),
 		"exporter":         CephExporter(c, ExporterOf(&cephv1.MonitoringSpec{}, false), place(), "42", podspec.User{}),

@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -99,12 +98,12 @@ func (cluster *halfReplaced) addDeployment(t *testing.T, id int) {
 		Annotations: map[string]string{},
 	}
 	deployment.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
-	deployment.Spec.Replicas = ptr.To[int32](1)
+	deployment.Spec.Replicas = new(int32(1))
 	if saved := cluster.saved[id]; saved != nil {
 		deployment.Annotations[names.ReplacementStateAnnotation] = saved.Encode()
 		deployment.Annotations[names.ReadyForSwapAnnotation] = "true"
 		deployment.Annotations[names.ReplaceInProgressAnnotation] = "true"
-		deployment.Spec.Replicas = ptr.To[int32](0)
+		deployment.Spec.Replicas = new(int32(0))
 	}
 	cluster.view.Deployments[id] = deployment
 }
