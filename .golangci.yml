@@ -15,6 +15,7 @@ linters:
     - ineffassign
     - lll
     - misspell
+    - modernize
     - nolintlint
     - revive
     - staticcheck
@@ -26,11 +27,18 @@ linters:
         # Nothing sleeps: a reconcile that must wait returns a Wait.
         - pattern: ^time\.Sleep$
           msg: "nothing sleeps: end the reconcile with a Wait, or use a timer with a context"
+        - pattern: ^errors\.As$
+          msg: "use errors.AsType"
+        - pattern: ^ptr\.To$
+          msg: "use new"
     gosec:
       includes: [G204, G304, G402]
     lll:
       line-length: 160
       tab-width: 1
+    modernize:
+      # These are the analyzers of go fix. The CRDs learn from omitempty that a field is optional.
+      disable: [omitzero]
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -112,7 +120,10 @@ linters:
     generated: strict
     rules:
       - path: _test\.go
-        linters: [forbidigo, gosec, lll]
+        linters: [gosec, lll]
+      - path: _test\.go
+        linters: [forbidigo]
+        text: time\.Sleep
       # Paths are relative to this file in every module, so lab/cmd does not match.
       - path-except: ^(internal|cmd)/
         linters: [lll]

@@ -94,9 +94,6 @@ func Survey(found []device.Found, devices []device.Device, fsid string) (all []w
 	return all
 }
 
-//go:fix inline
-func ptr(p wire.Part) *wire.Part { return new(p) }
-
 func rolesOf(p map[device.Role]device.Found) string {
 	var roles []string
 	for r := range p {
