@@ -9,6 +9,7 @@ package reports
 import (
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"strings"
@@ -74,18 +75,18 @@ func decodeList[T any](cm *corev1.ConfigMap, key string, decode func([]byte) (T,
 		return nil, nil
 	}
 
-	decoder := json.NewDecoder(strings.NewReader(text))
-	if first, err := decoder.Token(); err != nil || first != json.Delim('[') {
+	decoder := jsontext.NewDecoder(strings.NewReader(text), json.DefaultOptionsV1())
+	if first, err := decoder.ReadToken(); err != nil || first.Kind() != jsontext.KindBeginArray {
 		return nil, errors.New("not a list")
 	}
 
 	var all []T
-	for decoder.More() {
+	for decoder.PeekKind() != jsontext.KindEndArray {
 		if len(all) == maxEntries {
 			return nil, fmt.Errorf("more than %d entries", maxEntries)
 		}
-		var raw json.RawMessage
-		if err := decoder.Decode(&raw); err != nil {
+		raw, err := decoder.ReadValue() // fails at the end of a truncated list
+		if err != nil {
 			return nil, err
 		}
 		entry, err := decode(raw)
@@ -94,10 +95,7 @@ func decodeList[T any](cm *corev1.ConfigMap, key string, decode func([]byte) (T,
 		}
 		all = append(all, entry)
 	}
-
-	// The closing bracket is read too, so that a truncated list is an error.
-	_, err := decoder.Token()
-	return all, err
+	return all, nil
 }
 
 // OSD decodes an OSD that a node has reported. It drops any PVCs that the report names. Only the operator may record those,
