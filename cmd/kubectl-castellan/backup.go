@@ -21,7 +21,7 @@ with age. With the disks, it brings the cluster back after Kubernetes was lost. 
 	}
 
 	recipients := cmd.Flags().StringArrayP("recipient", "r", nil, "public key (age1...) whose owner can read the backup; may be repeated")
-	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+	c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 		return backup.Write(ctx, p, target, args[0], *recipients)
 	})
 
@@ -31,7 +31,7 @@ with age. With the disks, it brings the cluster back after Kubernetes was lost. 
 	}
 	var keyFile string
 	withIdentityFlag(&keyFile, verify)
-	cmd.AddCommand(verb(c, verify, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (backup.Verification, error) {
+	cmd.AddCommand(c.verb(verify, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (backup.Verification, error) {
 		return backup.Verify(ctx, p, target, args[0], keyFile)
 	}))
 	return cmd

@@ -11,13 +11,13 @@ import (
 
 func clusterCmd(c *connection) *cobra.Command {
 	var force bool
-	stop := verb(c, &cobra.Command{Use: "stop", Short: "Stop all Ceph daemons in order, once no pod uses a volume", Args: cobra.NoArgs},
+	stop := c.verb(&cobra.Command{Use: "stop", Short: "Stop all Ceph daemons in order, once no pod uses a volume", Args: cobra.NoArgs},
 		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (plugin.Outcome, error) {
 			return cluster.Stop(ctx, p, target, force)
 		})
 	stop.Flags().BoolVar(&force, "force", false, "wait neither for pods nor for Ceph; their I/O hangs until the start")
 
-	start := verb(c, &cobra.Command{Use: "start", Short: "Start a stopped cluster, or cancel a stop", Args: cobra.NoArgs}, noArgs(cluster.Start))
+	start := c.verb(&cobra.Command{Use: "start", Short: "Start a stopped cluster, or cancel a stop", Args: cobra.NoArgs}, noArgs(cluster.Start))
 	cmd := &cobra.Command{Use: "cluster", Short: "Stop and start a whole cluster"}
 	cmd.AddCommand(withTimeoutFlag(noTimeout, stop), withTimeoutFlag(noTimeout, start))
 	return cmd
@@ -25,7 +25,7 @@ func clusterCmd(c *connection) *cobra.Command {
 
 func destroyCmd(c *connection) *cobra.Command {
 	var confirm string
-	cmd := verb(c, &cobra.Command{
+	cmd := c.verb(&cobra.Command{
 		Use: "destroy-cluster", Short: "Delete a cluster with all its data, and wait until its disks are wiped", Args: cobra.NoArgs,
 	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (plugin.Outcome, error) {
 		return cluster.Destroy(ctx, p, target, confirmationOrAuto(confirm, cluster.ConfirmDestroy))

@@ -17,12 +17,12 @@ func drCmd(c *connection) *cobra.Command {
 	health := &cobra.Command{
 		Use: "health", Short: "Check that all mirrored data has a recent copy; exit with 2 if not", Args: cobra.NoArgs,
 	}
-	handles := verb(c, &cobra.Command{Use: "stale-handles", Short: "List the PersistentVolumes that still need a ClientProfileMapping", Args: cobra.NoArgs},
+	handles := c.verb(&cobra.Command{Use: "stale-handles", Short: "List the PersistentVolumes that still need a ClientProfileMapping", Args: cobra.NoArgs},
 		func(ctx context.Context, p *plugin.Plugin, _ plugin.Target, _ []string) (dr.Handles, error) {
 			return dr.StaleHandles(ctx, p)
 		})
 
-	cmd.AddCommand(peerCmd(c), verb(c, health, noArgs(dr.Health)), handles)
+	cmd.AddCommand(peerCmd(c), c.verb(health, noArgs(dr.Health)), handles)
 	return cmd
 }
 

@@ -15,7 +15,7 @@ func maintenanceCmd(c *connection) *cobra.Command {
 		return maintenance.Daemons(ctx, p.RecoveryEnv(target))
 	})
 
-	start := verb(c, &cobra.Command{
+	start := c.verb(&cobra.Command{
 		Use: "start DAEMON", Short: "Stop a mon or OSD and start an idle pod with its store", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
 		Example: "  kubectl castellan maintenance start osd.3\n  kubectl castellan maintenance start rook-ceph-mon-a",
 	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
@@ -24,7 +24,7 @@ func maintenanceCmd(c *connection) *cobra.Command {
 	start.Flags().StringVar(&opt.Image, "alternate-image", "", "image of the pod (default: the daemon's)")
 	start.Flags().BoolVar(&opt.SkipInit, "skip-init", false, "omit the init containers, for an OSD that cannot be activated")
 
-	stop := verb(c, &cobra.Command{Use: "stop DAEMON", Short: "Remove that pod and start the daemon", Args: cobra.ExactArgs(1), ValidArgsFunction: complete},
+	stop := c.verb(&cobra.Command{Use: "stop DAEMON", Short: "Remove that pod and start the daemon", Args: cobra.ExactArgs(1), ValidArgsFunction: complete},
 		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 			return maintenance.Stop(ctx, p.RecoveryEnv(target), args[0])
 		})

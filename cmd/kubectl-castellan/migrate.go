@@ -32,7 +32,7 @@ func migrateCmd(c *connection) *cobra.Command {
 		}
 	}
 
-	check := verb(c, &cobra.Command{
+	check := c.verb(&cobra.Command{
 		Use: "check", Short: "Report blockers, restarts and next steps; exit with 2 if the migration is blocked", Args: cobra.NoArgs,
 	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (migrate.Report, error) {
 		installation, err := migrate.Read(ctx, p.Client, target.Namespace, target.Explicit)

@@ -18,18 +18,18 @@ import (
 const repairTimeout = 10 * time.Minute
 
 func monsCmd(c *connection) *cobra.Command {
-	cmd := verb(c, &cobra.Command{Use: "mons", Short: "Print the mons' addresses, or move or repair the mons", Args: onlySubcommands},
+	cmd := c.verb(&cobra.Command{Use: "mons", Short: "Print the mons' addresses, or move or repair the mons", Args: onlySubcommands},
 		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (monrepair.Mons, error) {
 			return monrepair.ListMons(ctx, p.RecoveryEnv(target))
 		})
 
-	cancel := verb(c, &cobra.Command{
+	cancel := c.verb(&cobra.Command{
 		Use: "cancel", Short: "Give up an unfinished restore-quorum or rebuild, and resume the operator", Args: cobra.NoArgs,
 	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (plugin.Outcome, error) {
 		return monrepair.Abort(ctx, p.RecoveryEnv(target))
 	})
 
-	recoverKeys := verb(c, &cobra.Command{Use: "recover-keys", Short: "Read the admin key from the mons after an old Secret was restored", Args: cobra.NoArgs},
+	recoverKeys := c.verb(&cobra.Command{Use: "recover-keys", Short: "Read the admin key from the mons after an old Secret was restored", Args: cobra.NoArgs},
 		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (plugin.Outcome, error) {
 			return monrepair.RecoverKeys(ctx, p.RecoveryEnv(target))
 		})
@@ -41,13 +41,13 @@ func monsCmd(c *connection) *cobra.Command {
 }
 
 func moveMonCmd(c *connection) *cobra.Command {
-	cmd := verb(c, &cobra.Command{
+	cmd := c.verb(&cobra.Command{
 		Use: "move MON", Short: "Replace a mon with a new one on another node", Args: cobra.ExactArgs(1), ValidArgsFunction: c.completeFirst(monNames),
 	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 		return mons.Move(ctx, p, target, monID(args[0]))
 	})
 
-	cmd.AddCommand(verb(c, &cobra.Command{
+	cmd.AddCommand(c.verb(&cobra.Command{
 		Use: "cancel MON", Short: "Withdraw the request to move a mon", Args: cobra.ExactArgs(1), ValidArgsFunction: c.completeFirst(monNames),
 	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 		return mons.CancelMove(ctx, p, target, monID(args[0]))
@@ -57,7 +57,7 @@ func moveMonCmd(c *connection) *cobra.Command {
 
 func restoreQuorumCmd(c *connection) *cobra.Command {
 	var confirm string
-	cmd := verb(c, &cobra.Command{
+	cmd := c.verb(&cobra.Command{
 		Use: "restore-quorum MON", Short: "Regain quorum from one surviving mon", Args: cobra.ExactArgs(1), ValidArgsFunction: c.completeFirst(monNames),
 	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 		opt := monrepair.Options{Mon: monID(args[0]), Confirm: confirmationOrAuto(confirm, monrepair.ConfirmRestore)}
@@ -71,7 +71,7 @@ func rebuildMonsCmd(c *connection) *cobra.Command {
 	var backupFile, keyFile string
 	var skip []string
 
-	cmd := verb(c, &cobra.Command{
+	cmd := c.verb(&cobra.Command{
 		Use: "rebuild [MON]", Short: "Rebuild the mons from the OSDs when all their stores are lost",
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: c.completeFirst(monNames),
 	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none plugin.Outcome, err error) {

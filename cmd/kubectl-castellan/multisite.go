@@ -29,7 +29,7 @@ func failoverCmd(c *connection) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("force", "peer-context")
 	cmd.MarkFlagsMutuallyExclusive("force", "peer-namespace")
 
-	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+	c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 		if *force {
 			return multisite.ForceFailover(ctx, p, target, args[0], confirmation)
 		}
@@ -51,7 +51,7 @@ func rotateKeysCmd(c *connection) *cobra.Command {
 	}
 
 	openPeer := c.peerFlags(cmd)
-	return withTimeoutFlag(10*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+	return withTimeoutFlag(10*time.Minute, c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 		other, otherTarget, err := openPeer()
 		if err != nil {
 			return plugin.Outcome{}, err

@@ -24,9 +24,9 @@ func multusCmd(c *connection) *cobra.Command {
 
 	validation := &cobra.Command{Use: "validation", Short: "Repeat the operator's network checks"}
 	validation.AddCommand(
-		verb(c, run, check),
-		verb(c, config, noArgs(multus.Config)),
-		verb(c, cleanup, noArgs(multus.Cleanup)),
+		c.verb(run, check),
+		c.verb(config, noArgs(multus.Config)),
+		c.verb(cleanup, noArgs(multus.Cleanup)),
 	)
 
 	cmd := &cobra.Command{Use: "multus", Short: "Check the networks of a cluster"}

@@ -13,12 +13,12 @@ import (
 // fencingCmds returns "node fence" and "node unfence".
 func fencingCmds(c *connection) []*cobra.Command {
 	var confirmation string
-	fence := verb(c, &cobra.Command{Use: "fence NODE", Short: "Cut a lost node off from Ceph, and let its volumes move", Args: cobra.ExactArgs(1)},
+	fence := c.verb(&cobra.Command{Use: "fence NODE", Short: "Cut a lost node off from Ceph, and let its volumes move", Args: cobra.ExactArgs(1)},
 		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 			return node.Fence(ctx, p, target, args[0], confirmation)
 		})
 
-	unfence := verb(c, &cobra.Command{Use: "unfence NODE", Short: "Remove the blocklist entries of a machine that is gone for good", Args: cobra.ExactArgs(1)},
+	unfence := c.verb(&cobra.Command{Use: "unfence NODE", Short: "Remove the blocklist entries of a machine that is gone for good", Args: cobra.ExactArgs(1)},
 		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 			return node.Unfence(ctx, p, target, args[0], confirmation)
 		})
@@ -38,12 +38,12 @@ func nodeCmd(c *connection) *cobra.Command {
 }
 
 func nodeMaintenanceCmd(c *connection) *cobra.Command {
-	start := verb(c, &cobra.Command{Use: "start NODE", Short: "Keep a node's OSDs in and its mon in place, however long it is down", Args: cobra.ExactArgs(1)},
+	start := c.verb(&cobra.Command{Use: "start NODE", Short: "Keep a node's OSDs in and its mon in place, however long it is down", Args: cobra.ExactArgs(1)},
 		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 			return node.StartMaintenance(ctx, p, target, args[0])
 		})
 
-	stop := verb(c, &cobra.Command{Use: "stop NODE", Short: "End that, so that the usual timeouts apply", Args: cobra.ExactArgs(1)},
+	stop := c.verb(&cobra.Command{Use: "stop NODE", Short: "End that, so that the usual timeouts apply", Args: cobra.ExactArgs(1)},
 		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 			return node.StopMaintenance(ctx, p, target, args[0])
 		})

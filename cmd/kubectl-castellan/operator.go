@@ -14,9 +14,9 @@ import (
 
 func operatorCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "operator", Short: "Restart or configure the operator, or read its log"}
-	restart := verb(c, &cobra.Command{Use: "restart", Short: "Restart the operator", Args: cobra.NoArgs}, noArgs(operator.Restart))
+	restart := c.verb(&cobra.Command{Use: "restart", Short: "Restart the operator", Args: cobra.NoArgs}, noArgs(operator.Restart))
 	set := &cobra.Command{Use: "set KEY VALUE", Short: "Change a setting, such as ROOK_LOG_LEVEL", Args: cobra.ExactArgs(2)}
-	cmd.AddCommand(logsCmd(c), restart, verb(c, set,
+	cmd.AddCommand(logsCmd(c), restart, c.verb(set,
 		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 			return operator.Set(ctx, p, target, args[0], args[1])
 		}))

@@ -18,7 +18,7 @@ import (
 func osdCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "osd", Short: "List, replace and remove OSDs"}
 	list := &cobra.Command{Use: "ls", Short: "List the OSDs with their nodes, disks, use and state", Args: cobra.NoArgs}
-	cmd.AddCommand(verb(c, list, noArgs(osd.List)), replaceCmd(c), removeCmd(c, removeOSDs))
+	cmd.AddCommand(c.verb(list, noArgs(osd.List)), replaceCmd(c), removeCmd(c, removeOSDs))
 	return cmd
 }
 
@@ -84,7 +84,7 @@ have their database on it are rebuilt, with their ids, on their existing data di
 	withWatchFlag(withConfirmFlag(&opt.Confirm, cmd), &opt.Watch)
 
 	status := &cobra.Command{Use: "status", Short: "Show all replacements, removals and migrations", Args: cobra.NoArgs}
-	cmd.AddCommand(verb(c, status, noArgs(osd.ReplaceStatus)), cancelCmd(c), abandonCmd(c))
+	cmd.AddCommand(c.verb(status, noArgs(osd.ReplaceStatus)), cancelCmd(c), abandonCmd(c))
 	return cmd
 }
 

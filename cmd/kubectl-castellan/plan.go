@@ -26,7 +26,7 @@ func planCmd(c *connection) *cobra.Command {
 	cmd.Flags().BoolVar(&opt.ServerSide, "server-side", false, "merge as kubectl apply --server-side --force-conflicts does")
 	_ = cmd.MarkFlagRequired("filename") // the flag exists
 
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (plan.Result, error) {
+	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (plan.Result, error) {
 		var objects []*unstructured.Unstructured
 		for _, file := range *files {
 			more, err := readManifests(file, p.In)

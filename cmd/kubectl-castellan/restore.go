@@ -23,7 +23,7 @@ func restoreCmd(c *connection) *cobra.Command {
 	var keyFile string
 	var attach map[string]string
 
-	cmd := verb(c, &cobra.Command{
+	cmd := c.verb(&cobra.Command{
 		Use: "restore [FILE]", Short: "Bring a cluster back from its disks in a new Kubernetes cluster",
 		Args:              cobra.MaximumNArgs(1),
 		Example:           "  kubectl castellan restore ceph.age --identity backup.key\n  kubectl castellan restore",
@@ -53,7 +53,7 @@ func restoreCmd(c *connection) *cobra.Command {
 	flags.BoolVar(&opt.AsRecorded, "attach-as-recorded", false, "give each volume and bucket to its recorded claim, unless several have the same")
 	flags.BoolVar(&opt.DecideLater, "decide-later", false, "start the CSI drivers although data is undecided; a claim that is applied later gets empty storage")
 
-	cancel := verb(c, &cobra.Command{
+	cancel := c.verb(&cobra.Command{
 		Use: "cancel [FILE]", Short: "Give up an unfinished restore; name the backup if it began with one",
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cmd.ValidArgsFunction,
 	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {

@@ -11,7 +11,7 @@ import (
 
 func restoreDeletedCmd(c *connection) *cobra.Command {
 	var confirm string
-	cmd := verb(c, &cobra.Command{
+	cmd := c.verb(&cobra.Command{
 		Use: "restore-deleted [RESOURCE [NAME]]", Short: "Undo the deletions that have not finished", Args: cobra.MaximumNArgs(2),
 		Long: "Without arguments, it restores every resource of the cluster whose deletion still waits, such as after a prune.\n" +
 			"With a kind and a name, it restores only that resource.",

@@ -13,7 +13,7 @@ import (
 
 // rookCmd has the commands that Rook's plugin groups under this name.
 func rookCmd(c *connection) *cobra.Command {
-	status := verb(c, &cobra.Command{
+	status := c.verb(&cobra.Command{
 		Use: "status [all|RESOURCE]", Short: "Print the status of resources (default: cephclusters)", Args: cobra.MaximumNArgs(1),
 		ValidArgsFunction: c.completeFirst(cephResources),
 	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (rook.Statuses, error) {
@@ -36,7 +36,7 @@ func rookCmd(c *connection) *cobra.Command {
 
 func purgeCmd(c *connection) *cobra.Command {
 	removal := osd.Removal{}
-	cmd := verb(c, &cobra.Command{Use: "purge-osd ID[,ID...]", Short: "Remove OSDs that are down, as osd remove --watch does", Args: cobra.ExactArgs(1)},
+	cmd := c.verb(&cobra.Command{Use: "purge-osd ID[,ID...]", Short: "Remove OSDs that are down, as osd remove --watch does", Args: cobra.ExactArgs(1)},
 		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 			ids, err := osdIDs(strings.Split(args[0], ","))
 			if err != nil {

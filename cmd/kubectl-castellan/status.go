@@ -15,7 +15,7 @@ func statusCmd(c *connection) *cobra.Command {
 	pools := cmd.Flags().Bool("pools", false, "list every pool, its usable capacity, and whether it could recover from losing its largest failure domain")
 	watch := cmd.Flags().BoolP("watch", "w", false, "first show progress and time left until all rollouts have ended")
 
-	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (status.View, error) {
+	c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (status.View, error) {
 		if *watch {
 			if err := status.Watch(ctx, p, target); err != nil {
 				return status.View{}, err

@@ -21,7 +21,7 @@ func bundleCmd(c *connection) *cobra.Command {
 	cmd.Flags().Int64Var(&opt.Tail, "tail", 2000, "log lines per container")
 	cmd.Flags().IntVar(&opt.Pods, "pods", 20, "collect the logs of this many healthy, and as many troubled, pods of each type")
 
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none supportbundle.Summary, _ error) {
+	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none supportbundle.Summary, _ error) {
 		if opt.Tail < 0 || opt.Pods < 0 {
 			return none, errors.New("--tail and --pods must not be negative")
 		}

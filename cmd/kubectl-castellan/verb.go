@@ -25,7 +25,7 @@ func noArgs[R plugin.Result](command func(context.Context, *plugin.Plugin, plugi
 }
 
 // verb sets the RunE of cmd, adds the flag -o, and returns cmd. The command opens the connection, calls do and prints its result.
-func verb[R plugin.Result](c *connection, cmd *cobra.Command, do producer[R]) *cobra.Command {
+func (c *connection) verb[R plugin.Result](cmd *cobra.Command, do producer[R]) *cobra.Command {
 	var format plugin.Format
 	if cmd.ValidArgsFunction == nil {
 		cmd.ValidArgsFunction = cobra.NoFileCompletions

@@ -23,7 +23,7 @@ Everything that is created is deleted at the end, also after Ctrl-C.`,
 	}
 	allNodes := cmd.Flags().Bool("all-nodes", false, "also use each class on every node")
 	cmd.Flags().Duration("timeout", 3*time.Minute, "how long each wait may take, 0 for no limit")
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, classes []string) (verify.Report, error) {
+	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, classes []string) (verify.Report, error) {
 		// The cleanup must also run after the terminal, or the other end of a pipe, has gone.
 		signal.Ignore(syscall.SIGPIPE)
 		if !signal.Ignored(syscall.SIGHUP) {

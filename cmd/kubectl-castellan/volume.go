@@ -41,7 +41,7 @@ func listAllImages(ctx context.Context, p *plugin.Plugin, target plugin.Target, 
 
 func flattenCmd(c *connection) *cobra.Command {
 	var allowInUse bool
-	cmd := verb(c, &cobra.Command{
+	cmd := c.verb(&cobra.Command{
 		Use: "flatten-rbd-pvc PVC", Short: "Make a cloned or restored RBD volume independent; -n is the PVC's namespace", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: c.completeFirst(func(ctx context.Context, p *plugin.Plugin, target plugin.Target) (names []string, _ error) {
 			pvcs, err := p.Objects(ctx, target.Namespace, corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))
@@ -89,7 +89,7 @@ func listVolumesCmd(c *connection, query *volume.Query, cmd *cobra.Command) *cob
 	cmd.Flags().BoolVarP(&query.AllNamespaces, "all-namespaces", "A", false, "list the PVCs of all namespaces, which is the default without -n")
 	cmd.Flags().BoolVar(&query.ByNamespace, "by-namespace", false, "show the sum of each namespace")
 
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (none volume.Listing, err error) {
+	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (none volume.Listing, err error) {
 		query.Consumers, err = c.openConsumers(cmd)
 		if err != nil {
 			return none, err
@@ -118,7 +118,7 @@ func undeleteCmd(c *connection) *cobra.Command {
 	volumeFlag := cmd.Flags().String("volume", "", volumeFlagHelp)
 	to := cmd.Flags().String("to", "", "NAME or NAMESPACE/NAME of a new or pending PVC (default: the former PVC)")
 
-	return withTimeoutFlag(2*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+	return withTimeoutFlag(2*time.Minute, c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 		deletion, err := c.deletion(cmd, target, args[0], *volumeFlag)
 		if err != nil {
 			return plugin.Outcome{}, err
@@ -135,7 +135,7 @@ func purgeVolumeCmd(c *connection) *cobra.Command {
 	all := cmd.Flags().Bool("all", false, "purge the deleted PVCs of all namespaces and Ceph clusters, and end the protection of all others")
 	cmd.MarkFlagsMutuallyExclusive("all", "volume")
 
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none plugin.Outcome, _ error) {
+	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none plugin.Outcome, _ error) {
 		named := len(args) == 1
 		switch {
 		case *all && named, !*all && !named:
@@ -155,15 +155,15 @@ func purgeVolumeCmd(c *connection) *cobra.Command {
 }
 
 // cephfsVerb is verb with an open volume.CephFS.
-func cephfsVerb[R plugin.Result](
-	c *connection, scope *volume.Scope, cmd *cobra.Command, do func(context.Context, *volume.CephFS, []string) (R, error),
+func (c *connection) cephfsVerb[R plugin.Result](
+	scope *volume.Scope, cmd *cobra.Command, do func(context.Context, *volume.CephFS, []string) (R, error),
 ) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&scope.Filesystem, "filesystem", "", "name of the filesystem (default: all)")
 	flags.StringVar(&scope.Group, "svg", "csi", "name of the subvolume group")
 	flags.StringVar(&scope.RadosNamespace, "rados-namespace", "csi", "RADOS namespace of CSI's journal")
 
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none R, err error) {
+	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none R, err error) {
 		if slices.Contains(args, "") {
 			return none, errors.New("an argument is empty")
 		}
@@ -192,13 +192,13 @@ func subvolumeCmd(c *connection) *cobra.Command {
 	var stale bool
 	var confirm string
 
-	list := cephfsVerb(c, &scope, &cobra.Command{Use: "ls", Short: "List subvolumes and whether a PersistentVolume uses them", Args: cobra.NoArgs},
+	list := c.cephfsVerb(&scope, &cobra.Command{Use: "ls", Short: "List subvolumes and whether a PersistentVolume uses them", Args: cobra.NoArgs},
 		func(ctx context.Context, fs *volume.CephFS, _ []string) (volume.Entries, error) {
 			return fs.Subvolumes(ctx, stale)
 		})
 	list.Flags().BoolVar(&stale, "stale", false, "list only stale subvolumes")
 
-	deleteCmd := cephfsVerb(c, &scope, &cobra.Command{
+	deleteCmd := c.cephfsVerb(&scope, &cobra.Command{
 		Use: "delete FILESYSTEM SUBVOLUME [GROUP]", Short: "Delete a stale subvolume; its snapshots remain", Args: cobra.RangeArgs(2, 3),
 		PreRun: func(_ *cobra.Command, args []string) {
 			scope.Filesystem = args[0]
@@ -221,13 +221,13 @@ func snapshotCmd(c *connection) *cobra.Command {
 	var orphaned bool
 	var confirm string
 
-	list := cephfsVerb(c, &scope, &cobra.Command{Use: "ls", Short: "List snapshots and whether a VolumeSnapshotContent uses them", Args: cobra.NoArgs},
+	list := c.cephfsVerb(&scope, &cobra.Command{Use: "ls", Short: "List snapshots and whether a VolumeSnapshotContent uses them", Args: cobra.NoArgs},
 		func(ctx context.Context, fs *volume.CephFS, _ []string) (volume.Entries, error) {
 			return fs.Snapshots(ctx, orphaned)
 		})
 	list.Flags().BoolVar(&orphaned, "orphaned", false, "list only orphaned snapshots")
 
-	deleteCmd := cephfsVerb(c, &scope, &cobra.Command{
+	deleteCmd := c.cephfsVerb(&scope, &cobra.Command{
 		Use: "delete SUBVOLUME SNAPSHOT", Short: "Delete an orphaned snapshot", Args: cobra.ExactArgs(2),
 	}, func(ctx context.Context, fs *volume.CephFS, args []string) (plugin.Outcome, error) {
 		return fs.Delete(ctx, args[0], args[1], confirm)

@@ -11,7 +11,7 @@ import (
 )
 
 func whyCmd(c *connection) *cobra.Command {
-	return verb(c, &cobra.Command{
+	return c.verb(&cobra.Command{
 		Use: "why KIND/NAME", Short: "Follow a problem to its root cause and say what to do", Args: cobra.RangeArgs(1, 2),
 		Example: `  kubectl castellan why cluster
   kubectl castellan why pvc/data -n shop
@@ -35,7 +35,7 @@ func healthCmd(c *connection) *cobra.Command {
 		Use: "health", Short: "Run \"why cluster\"; exit with 2 if there is a problem or something cannot be checked", Args: cobra.NoArgs,
 	}
 	cmd.Flags().Bool("verbose", false, "has no effect; for scripts written for Rook's plugin")
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (why.Health, error) {
+	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (why.Health, error) {
 		defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
 		return why.CheckHealth(ctx, p, target)
 	})

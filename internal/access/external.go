@@ -309,7 +309,7 @@ func (c Cluster) ProviderChangeBlocker() *kit.Wait {
 // SecretNames returns the metadata of all Secrets in the cluster's namespace, which must not be
 // modified. It reads live, because the cache omits the Secrets of users.
 func (r Reader) SecretNames(ctx context.Context, c Cluster) ([]metav1.PartialObjectMetadata, error) {
-	return ceph.Shared(ctx, c.Recent(), "secrets", func(ctx context.Context, _ ceph.Commander) ([]metav1.PartialObjectMetadata, error) {
+	return c.Recent().Shared(ctx, "secrets", func(ctx context.Context, _ ceph.Commander) ([]metav1.PartialObjectMetadata, error) {
 		list := &metav1.PartialObjectMetadataList{APIVersion: "v1", Kind: "SecretList"}
 		err := r.Live.List(ctx, list, client.InNamespace(c.Pods.Namespace))
 		return list.Items, err

@@ -174,7 +174,7 @@ func TestOSDs(t *testing.T) {
 		"about to be scaled down": {
 			before: func(w *world) {
 				w.ok(w.apply(w.ask(osd2ByScaleDown).Claim))
-				edit(w, w.key(OSDPDB), func(p *policyv1.PodDisruptionBudget) {
+				w.edit(w.key(OSDPDB), func(p *policyv1.PodDisruptionBudget) {
 					if got := describePDB(p); got != "0 except 2" {
 						w.t.Errorf("the PDB after the claim is %q, want \"0 except 2\"", got)
 					}
@@ -481,7 +481,7 @@ func TestOSDs(t *testing.T) {
 		"the ledger is damaged": {
 			before: func(w *world) {
 				w.grant("osd.0")
-				edit(w, w.key(Ledger), func(cm *corev1.ConfigMap) { cm.Data[ledgerKey] = "{" })
+				w.edit(w.key(Ledger), func(cm *corev1.ConfigMap) { cm.Data[ledgerKey] = "{" })
 			},
 			request: osd2,
 			refusal: noRefusal,

@@ -101,10 +101,10 @@ func (w *world) deploy(name, host string) {
 }
 
 // edit changes an object and its status.
-func edit[T any, P interface {
+func (w *world) edit[T any, P interface {
 	*T
 	client.Object
-}](w *world, key client.ObjectKey, change func(P)) {
+}](key client.ObjectKey, change func(P)) {
 	w.t.Helper()
 	var o P = new(T)
 	w.ok(w.api.Get(w.t.Context(), key, o))
@@ -115,10 +115,10 @@ func edit[T any, P interface {
 }
 
 func (w *world) editDeployment(name string, change func(*appsv1.Deployment)) {
-	edit(w, w.key(deploymentOf(name)), change)
+	w.edit(w.key(deploymentOf(name)), change)
 }
 
-func (w *world) editPDB(change func(*policyv1.PodDisruptionBudget)) { edit(w, w.key(OSDPDB), change) }
+func (w *world) editPDB(change func(*policyv1.PodDisruptionBudget)) { w.edit(w.key(OSDPDB), change) }
 
 func (w *world) setReady(name string, ready bool) {
 	w.editDeployment(name, func(d *appsv1.Deployment) {
@@ -127,7 +127,7 @@ func (w *world) setReady(name string, ready bool) {
 }
 
 func (w *world) cordon(node string) {
-	edit(w, client.ObjectKey{Name: node}, func(n *corev1.Node) { n.Spec.Unschedulable = true })
+	w.edit(client.ObjectKey{Name: node}, func(n *corev1.Node) { n.Spec.Unschedulable = true })
 }
 
 // stop stops an OSD in Kubernetes and in Ceph.

@@ -37,9 +37,9 @@ func ReadOSDMap[T any](ctx context.Context, c Commander, cmd Command) (T, error)
 	return value, err
 }
 
-// RecentOSDMap is ReadOSDMap for plans. During the pause after a slow fetch it returns the reply of an earlier epoch, with
+// OSDMap is ReadOSDMap for plans. During the pause after a slow fetch it returns the reply of an earlier epoch, with
 // current false. It does not do so if the operator has changed the map since that fetch, or if ctx comes from Unshared.
-func RecentOSDMap[T any](ctx context.Context, r Recent, cmd Command) (value T, current bool, err error) {
+func (r Recent) OSDMap[T any](ctx context.Context, cmd Command) (value T, current bool, err error) {
 	accepts := whilePaused
 	if isUnshared(ctx) {
 		accepts = onlyCurrent

@@ -39,23 +39,18 @@ func (r Recent) Expire() {
 	}
 }
 
-// RecentMonJSON is MonJSON through Shared. cmd must be read-only.
-func RecentMonJSON[T any](ctx context.Context, r Recent, cmd Command) (T, error) {
-	return recentJSON[T](ctx, r, ToMon, cmd)
-}
-
-func recentJSON[T any](ctx context.Context, r Recent, to Target, cmd Command) (T, error) {
+// MonJSON is MonJSON through Shared. cmd must be read-only.
+func (r Recent) MonJSON[T any](ctx context.Context, cmd Command) (T, error) {
 	cmd.ReadOnly = true
-	return Shared(ctx, r, cmd.String(), func(ctx context.Context, c Commander) (T, error) {
-		reply, err := Do(ctx, c, to, cmd)
-		return decoded[T](cmd.Prefix, reply, err)
+	return r.Shared(ctx, cmd.String(), func(ctx context.Context, c Commander) (T, error) {
+		return MonJSON[T](ctx, c, cmd)
 	})
 }
 
 // unsharedKey is the context key that Unshared sets.
 type unsharedKey struct{}
 
-// Unshared returns a context in which Shared bypasses its cache and RecentOSDMap returns only the current epoch.
+// Unshared returns a context in which Shared bypasses its cache and Recent.OSDMap returns only the current epoch.
 func Unshared(ctx context.Context) context.Context {
 	return context.WithValue(ctx, unsharedKey{}, true)
 }
@@ -66,7 +61,7 @@ func isUnshared(ctx context.Context) bool { return ctx.Value(unsharedKey{}) != n
 // Shared returns the result of read, which runs once for all callers with the same name and type.
 // The result is reused for RecentAge, or until the next change. Callers share its memory and must
 // not modify it. Errors are not shared.
-func Shared[T any](ctx context.Context, r Recent, name string, read func(context.Context, Commander) (T, error)) (T, error) {
+func (r Recent) Shared[T any](ctx context.Context, name string, read func(context.Context, Commander) (T, error)) (T, error) {
 	sharing, ok := r.c.(*Sharing)
 	if !ok || isUnshared(ctx) {
 		return read(ctx, r.c)

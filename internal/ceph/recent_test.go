@@ -38,7 +38,7 @@ func (fake *countingCeph) commander() Commander {
 // readRecent reads through the cache, and returns the number of the command that produced the reply.
 func readRecent(t *testing.T, sharing Commander, cmd Command) int {
 	t.Helper()
-	got, err := RecentMonJSON[int](t.Context(), Recently(sharing), cmd)
+	got, err := Recently(sharing).MonJSON[int](t.Context(), cmd)
 	if err != nil {
 		t.Error(err)
 	}
@@ -144,7 +144,7 @@ func TestFailuresAreNotShared(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		callers.Go(func() {
-			if _, err := RecentMonJSON[int](ctx, Recently(sharing), Query("auth ls")); !errors.Is(err, context.DeadlineExceeded) {
+			if _, err := Recently(sharing).MonJSON[int](ctx, Query("auth ls")); !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("the first caller got %v, want its own timeout", err)
 			}
 		})
@@ -158,7 +158,7 @@ func TestFailuresAreNotShared(t *testing.T) {
 		fake.mu.Lock()
 		fake.fail = errors.New("no quorum")
 		fake.mu.Unlock()
-		if _, err := RecentMonJSON[int](t.Context(), Recently(sharing), Query("auth ls")); err == nil {
+		if _, err := Recently(sharing).MonJSON[int](t.Context(), Query("auth ls")); err == nil {
 			t.Error("the read succeeded, want Ceph's error")
 		}
 		fake.mu.Lock()
@@ -184,14 +184,14 @@ func TestRecentOverAnyCommander(t *testing.T) {
 func TestSharedValueIsDecodedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := Recently(NewSharing((&countingCeph{}).commander()))
-		first, err := RecentMonJSON[*int](t.Context(), r, Query("osd dump"))
+		first, err := r.MonJSON[*int](t.Context(), Query("osd dump"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if second, err := RecentMonJSON[*int](t.Context(), r, Query("osd dump")); err != nil || second != first {
+		if second, err := r.MonJSON[*int](t.Context(), Query("osd dump")); err != nil || second != first {
 			t.Errorf("second read = %p, %v, want the pointer of the first read, %p", second, err, first)
 		}
-		if other, err := RecentMonJSON[float64](t.Context(), r, Query("osd dump")); err != nil || other != 2 {
+		if other, err := r.MonJSON[float64](t.Context(), Query("osd dump")); err != nil || other != 2 {
 			t.Errorf("read as another type = reply %v, %v, want the new reply 2", other, err)
 		}
 	})

@@ -16,7 +16,7 @@ import (
 // the primary resource, observes and plans again, all from live state, and continues only if the new
 // plan has an equal guarded action. Otherwise the reconcile ends with a wait.
 //
-// During that Observe, a reader from kube.Bypassable goes to the API server, ceph.Shared asks Ceph, and
+// During that Observe, a reader from kube.Bypassable goes to the API server, Recent.Shared asks Ceph, and
 // Memo and Unwatched remember nothing. Actions are compared with reflect.DeepEqual, so one that contains a
 // function never runs.
 //

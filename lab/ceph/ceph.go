@@ -197,7 +197,7 @@ func (l *Lab) waitForRollout(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, rolloutTimeout)
 	defer cancel()
 	last := appsv1.Deployment{}
-	err = watchUntil(ctx, api, appsv1.SchemeGroupVersion.WithResource("deployments"), func(d appsv1.Deployment) bool {
+	err = api.watchUntil(ctx, appsv1.SchemeGroupVersion.WithResource("deployments"), func(d appsv1.Deployment) bool {
 		if d.Name == name {
 			last = d
 		}

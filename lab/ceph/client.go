@@ -108,7 +108,7 @@ func (c *clients) apply(ctx context.Context, objects []*unstructured.Unstructure
 
 // watchUntil passes each existing, added or modified object in Namespace to
 // done until it returns true. It fails if the watch or ctx ends first.
-func watchUntil[T any](ctx context.Context, c *clients, resource schema.GroupVersionResource, done func(T) bool) error {
+func (c *clients) watchUntil[T any](ctx context.Context, resource schema.GroupVersionResource, done func(T) bool) error {
 	w, err := c.dynamic.Resource(resource).Namespace(Namespace).Watch(ctx, metav1.ListOptions{})
 	if err != nil {
 		return fmt.Errorf("watching %s: %w", resource.Resource, err)

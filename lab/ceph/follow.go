@@ -55,12 +55,12 @@ func (l *Lab) follow(up context.Context, t *timeline) error {
 		return err
 	}
 	events := make(chan event)
-	go forward(ctx, api, events, func(s status) event { return event{cluster: &s} }, schema.GroupVersionResource{Group: "ceph.rook.io", Version: "v1", Resource: "cephclusters"})
-	go forward(ctx, api, events, func(p corev1.Pod) event { return event{pod: &p} }, corev1.SchemeGroupVersion.WithResource("pods"))
+	go api.forward(ctx, events, func(s status) event { return event{cluster: &s} }, schema.GroupVersionResource{Group: "ceph.rook.io", Version: "v1", Resource: "cephclusters"})
+	go api.forward(ctx, events, func(p corev1.Pod) event { return event{pod: &p} }, corev1.SchemeGroupVersion.WithResource("pods"))
 	for _, resource := range []schema.GroupVersionResource{
 		{Group: "apps", Version: "v1", Resource: "deployments"}, {Group: "batch", Version: "v1", Resource: "jobs"}, {Version: "v1", Resource: "configmaps"},
 	} {
-		go forward(ctx, api, events, func(o object) event { return event{object: &o} }, resource)
+		go api.forward(ctx, events, func(o object) event { return event{object: &o} }, resource)
 	}
 	lastMessage := noStatus
 	report := time.NewTicker(15 * time.Second)
@@ -119,7 +119,7 @@ func (l *Lab) stages(t *timeline, s event) {
 }
 
 // forward sends the watch events of a resource to events until ctx is done.
-func forward[T any](ctx context.Context, api *clients, events chan<- event, as func(T) event, resource schema.GroupVersionResource) {
+func (c *clients) forward[T any](ctx context.Context, events chan<- event, as func(T) event, resource schema.GroupVersionResource) {
 	send := func(s event) {
 		s.at = time.Now()
 		select {
@@ -127,7 +127,7 @@ func forward[T any](ctx context.Context, api *clients, events chan<- event, as f
 		case <-ctx.Done():
 		}
 	}
-	err := watchUntil(ctx, api, resource, func(o T) bool {
+	err := c.watchUntil(ctx, resource, func(o T) bool {
 		send(as(o))
 		return false
 	})

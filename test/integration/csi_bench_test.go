@@ -36,7 +36,7 @@ func BenchmarkCSILatency(b *testing.B) {
 	var took []time.Duration
 	for i := range rounds {
 		remote := fmt.Sprintf("remote-%d", i)
-		update(world, r, func(r *csiv1.ClientProfileReplication) { r.Spec.RemoteClientProfile = remote })
+		world.update(r, func(r *csiv1.ClientProfileReplication) { r.Spec.RemoteClientProfile = remote })
 		started := time.Now()
 		watchUntilConfigHas(changes.ResultChan(), `"`+remote+`"`)
 		took = append(took, time.Since(started))

@@ -143,14 +143,14 @@ func TestCephCluster(t *testing.T) {
 	userProfile.Spec.CephConnectionRef.Name = world.ns
 	userProfile.Spec.CephFs = &csiv1.CephFsConfigSpec{SubVolumeGroup: "group"}
 	world.create(userProfile)
-	update(world, mons, func(cm *corev1.ConfigMap) { cm.Data["data"] = "c=10.0.0.3:6789,b=10.0.0.2:6789,a=10.0.0.1:6789" })
-	update(world, cl, func(cl *cephv1.CephCluster) { cl.Spec.CSI.CephFS.KernelMountOptions = "noatime" })
+	world.update(mons, func(cm *corev1.ConfigMap) { cm.Data["data"] = "c=10.0.0.3:6789,b=10.0.0.2:6789,a=10.0.0.1:6789" })
+	world.update(cl, func(cl *cephv1.CephCluster) { cl.Spec.CSI.CephFS.KernelMountOptions = "noatime" })
 	for _, id := range []string{world.ns, userProfile.Name} {
 		world.eventually("the record of "+id, recordHas(id, "10.0.0.1:6789,10.0.0.2:6789,10.0.0.3:6789", "noatime"))
 	}
 
 	// This mon dates from a time when the spec required msgr2.
-	update(world, mons, func(cm *corev1.ConfigMap) { cm.Data["data"] = "c=10.0.0.3:3300,b=10.0.0.2:6789,a=10.0.0.1:6789" })
+	world.update(mons, func(cm *corev1.ConfigMap) { cm.Data["data"] = "c=10.0.0.3:3300,b=10.0.0.2:6789,a=10.0.0.1:6789" })
 	world.eventually("msgr2", recordHas(world.ns, "10.0.0.1:3300,10.0.0.2:3300,10.0.0.3:3300", "ms_mode=prefer-crc,noatime"))
 
 	// A replication that names a missing pool gets a warning, and is published all the same.

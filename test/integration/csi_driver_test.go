@@ -42,7 +42,7 @@ func (world *csiWorld) createServiceAccounts(kind string) {
 }
 
 // waitForObject waits until an object of the driver's namespace exists.
-func waitForObject[T client.Object](world *csiWorld, name string, obj T) T {
+func (world *csiWorld) waitForObject[T client.Object](name string, obj T) T {
 	world.Helper()
 	world.eventually(name, func() string {
 		if err := world.Get(world.Context(), types.NamespacedName{Namespace: world.ns, Name: name}, obj); err != nil {
@@ -56,14 +56,14 @@ func waitForObject[T client.Object](world *csiWorld, name string, obj T) T {
 // markPodsReady writes the status of a driver's Deployment and DaemonSet, as Kubernetes would once their pods run.
 func (world *csiWorld) markPodsReady(d *csiv1.Driver) {
 	world.Helper()
-	deploy := waitForObject(world, d.Name+"-ctrlplugin", &appsv1.Deployment{})
+	deploy := world.waitForObject(d.Name+"-ctrlplugin", &appsv1.Deployment{})
 	n := *deploy.Spec.Replicas
 	deploy.Status = appsv1.DeploymentStatus{ObservedGeneration: deploy.Generation, Replicas: n, UpdatedReplicas: n, ReadyReplicas: n, AvailableReplicas: n}
 	if err := world.Status().Update(world.Context(), deploy); err != nil {
 		world.Fatal(err)
 	}
 
-	node := waitForObject(world, d.Name+"-nodeplugin", &appsv1.DaemonSet{})
+	node := world.waitForObject(d.Name+"-nodeplugin", &appsv1.DaemonSet{})
 	node.Status = appsv1.DaemonSetStatus{ObservedGeneration: node.Generation, DesiredNumberScheduled: 3, CurrentNumberScheduled: 3, UpdatedNumberScheduled: 3, NumberReady: 3, NumberAvailable: 3}
 	if err := world.Status().Update(world.Context(), node); err != nil {
 		world.Fatal(err)
@@ -86,7 +86,7 @@ func TestReplicationReportsAnOldDriver(t *testing.T) {
 	world.waitForCondition(r, names.ConditionDriverSupported, metav1.ConditionFalse, "DriverTooOld")
 	world.waitForPhase("r", accepted)
 
-	update(world, images, func(cm *corev1.ConfigMap) { cm.Data[layout.ImagePlugin] = "cephcsi:v3.18.0" })
+	world.update(images, func(cm *corev1.ConfigMap) { cm.Data[layout.ImagePlugin] = "cephcsi:v3.18.0" })
 	world.waitForCondition(r, names.ConditionDriverSupported, metav1.ConditionTrue, "DriverRecent")
 
 	world.delete(driver)
@@ -104,7 +104,7 @@ func TestDriverLifecycle(t *testing.T) {
 
 	// With its ServiceAccounts, the Driver rolls out and becomes ready.
 	world.createServiceAccounts("rbd")
-	update(world, driver, func(driver *csiv1.Driver) { driver.Spec.Liveness = &csiv1.LivenessSpec{MetricsPort: 9090} })
+	world.update(driver, func(driver *csiv1.Driver) { driver.Spec.Liveness = &csiv1.LivenessSpec{MetricsPort: 9090} })
 	// The previous generation can be RollingOut too, and markPodsReady must see the updated workloads.
 	world.eventually("the edit is applied", func() string {
 		if ready := world.waitForCondition(driver, names.ConditionReady, metav1.ConditionFalse, csi.ReasonRollingOut); ready.ObservedGeneration != driver.Generation {
@@ -112,8 +112,8 @@ func TestDriverLifecycle(t *testing.T) {
 		}
 		return ""
 	})
-	waitForObject(world, strings.ReplaceAll(driver.Name, ".", "-")+"-liveness", &corev1.Service{})
-	waitForObject(world, driver.Name+"-ctrlplugin", &networkingv1.NetworkPolicy{})
+	world.waitForObject(strings.ReplaceAll(driver.Name, ".", "-")+"-liveness", &corev1.Service{})
+	world.waitForObject(driver.Name+"-ctrlplugin", &networkingv1.NetworkPolicy{})
 	world.markPodsReady(driver)
 	world.waitForCondition(driver, names.ConditionReady, metav1.ConditionTrue, "ReconcileSucceeded")
 	if driver.Status.Phase != "Ready" || *driver.Status.NodePlugin != (csiv1.PodCount{Desired: 3, Updated: 3, Available: 3}) || driver.Status.ObservedGeneration != driver.Generation {
@@ -122,7 +122,7 @@ func TestDriverLifecycle(t *testing.T) {
 	world.expectNoWritesFor(time.Second)
 
 	// Removing an option deletes its objects.
-	update(world, driver, func(driver *csiv1.Driver) {
+	world.update(driver, func(driver *csiv1.Driver) {
 		driver.Spec.Liveness = nil
 		driver.Spec.ControllerPlugin = &csiv1.ControllerPluginSpec{HostNetwork: new(true)}
 	})
@@ -134,7 +134,7 @@ func TestDriverLifecycle(t *testing.T) {
 	if err := world.Get(world.Context(), types.NamespacedName{Name: driver.Name}, csiDriver); err != nil {
 		t.Fatal(err)
 	}
-	update(world, driver, func(driver *csiv1.Driver) { driver.Spec.AttachRequired = new(false) })
+	world.update(driver, func(driver *csiv1.Driver) { driver.Spec.AttachRequired = new(false) })
 	world.eventually("the CSIDriver", func() string {
 		again := &storagev1.CSIDriver{}
 		if err := world.Get(world.Context(), types.NamespacedName{Name: driver.Name}, again); err != nil {
@@ -169,11 +169,11 @@ func TestDriverStrategies(t *testing.T) {
 		if s != nil {
 			want = s.Type
 		}
-		update(world, driver, func(driver *csiv1.Driver) {
+		world.update(driver, func(driver *csiv1.Driver) {
 			driver.Spec.ControllerPlugin = &csiv1.ControllerPluginSpec{DeploymentStrategy: s}
 		})
 		world.eventually("the strategy", func() string {
-			deploy := waitForObject(world, driver.Name+"-ctrlplugin", &appsv1.Deployment{})
+			deploy := world.waitForObject(driver.Name+"-ctrlplugin", &appsv1.Deployment{})
 			if got := deploy.Spec.Strategy.Type; got != want {
 				return fmt.Sprintf("%s, want %s", got, want)
 			}
@@ -182,11 +182,11 @@ func TestDriverStrategies(t *testing.T) {
 	}
 
 	for _, want := range []appsv1.DaemonSetUpdateStrategyType{appsv1.OnDeleteDaemonSetStrategyType, appsv1.RollingUpdateDaemonSetStrategyType} {
-		update(world, driver, func(driver *csiv1.Driver) {
+		world.update(driver, func(driver *csiv1.Driver) {
 			driver.Spec.NodePlugin = &csiv1.NodePluginSpec{UpdateStrategy: &appsv1.DaemonSetUpdateStrategy{Type: want}}
 		})
 		world.eventually("the strategy of nodes", func() string {
-			if got := waitForObject(world, driver.Name+"-nodeplugin", &appsv1.DaemonSet{}).Spec.UpdateStrategy.Type; got != want {
+			if got := world.waitForObject(driver.Name+"-nodeplugin", &appsv1.DaemonSet{}).Spec.UpdateStrategy.Type; got != want {
 				return fmt.Sprintf("%s, want %s", got, want)
 			}
 			return ""
@@ -224,9 +224,9 @@ func TestDriverDefaultsAndImages(t *testing.T) {
 	world.create(defaultImages)
 	world.waitForCondition(operatorConfig, names.ConditionReady, metav1.ConditionTrue, "InUse")
 	world.waitForPodSettings(driver, podSettings{pluginImage: "high/plugin:1", resizerImage: "low/resizer:1", arg: "--v=4"})
-	update(world, driverImages, func(cm *corev1.ConfigMap) { cm.Data["plugin"] = "high/plugin:2" })
+	world.update(driverImages, func(cm *corev1.ConfigMap) { cm.Data["plugin"] = "high/plugin:2" })
 	world.waitForPodSettings(driver, podSettings{pluginImage: "high/plugin:2", resizerImage: "low/resizer:1", arg: "--v=4"})
-	update(world, operatorConfig, func(operatorConfig *csiv1.OperatorConfig) { operatorConfig.Spec.DriverSpecDefaults.Log.Verbosity = 2 })
+	world.update(operatorConfig, func(operatorConfig *csiv1.OperatorConfig) { operatorConfig.Spec.DriverSpecDefaults.Log.Verbosity = 2 })
 	world.waitForPodSettings(driver, podSettings{pluginImage: "high/plugin:2", resizerImage: "low/resizer:1", arg: "--v=2"})
 
 	// Any other OperatorConfig is not used.
@@ -241,7 +241,7 @@ type podSettings struct{ pluginImage, resizerImage, arg string }
 func (world *csiWorld) waitForPodSettings(d *csiv1.Driver, want podSettings) {
 	world.Helper()
 	world.eventually("the pods of "+d.Name, func() string {
-		deploy := waitForObject(world, d.Name+"-ctrlplugin", &appsv1.Deployment{})
+		deploy := world.waitForObject(d.Name+"-ctrlplugin", &appsv1.Deployment{})
 		got := map[string]string{}
 		for _, c := range deploy.Spec.Template.Spec.Containers {
 			got[c.Name] = c.Image
@@ -344,7 +344,7 @@ func TestBrokenConfig(t *testing.T) {
 	world := newCSIWorld(t)
 	world.createProfiles("p")
 	cm := world.configMap()
-	update(world, cm, func(cm *corev1.ConfigMap) { cm.Data["config.json"] = "[{ broken" })
+	world.update(cm, func(cm *corev1.ConfigMap) { cm.Data["config.json"] = "[{ broken" })
 	p := world.profile("p")
 	c := world.waitForCondition(p, names.ConditionReady, metav1.ConditionFalse, csi.ReasonConfigInvalid)
 	if !strings.HasPrefix(p.Status.Message, "failed to reconcile ConfigMap: ") || !strings.Contains(c.Message, "fix the file") {
@@ -355,7 +355,7 @@ func TestBrokenConfig(t *testing.T) {
 	}
 
 	// Once the broken file is removed, it is written again.
-	update(world, cm, func(cm *corev1.ConfigMap) { delete(cm.Data, "config.json") })
+	world.update(cm, func(cm *corev1.ConfigMap) { delete(cm.Data, "config.json") })
 	world.waitForConfig("p")
 	world.waitForCondition(p, names.ConditionReady, metav1.ConditionTrue, csi.ReasonPublished)
 }
@@ -383,7 +383,7 @@ func TestConnectionMissingAndUsed(t *testing.T) {
 		return ""
 	})
 
-	update(world, c, func(c *csiv1.CephConnection) { c.Spec.Monitors = []string{"10.9.9.9:3300"} })
+	world.update(c, func(c *csiv1.CephConnection) { c.Spec.Monitors = []string{"10.9.9.9:3300"} })
 	world.eventually("the monitors", func() string {
 		if text := world.configMap().Data["config.json"]; !strings.Contains(text, "10.9.9.9:3300") {
 			return text
@@ -423,7 +423,7 @@ func TestAdoptNodePlugin(t *testing.T) {
 	}
 	adopted := func(want state) func() string {
 		return func() string {
-			node := waitForObject(world, node.Name, &appsv1.DaemonSet{})
+			node := world.waitForObject(node.Name, &appsv1.DaemonSet{})
 			if len(node.OwnerReferences) == 0 || node.Generation != want.generation || strings.Contains(node.Spec.Template.String(), "former") != want.hasFormerVolume {
 				return node.String()
 			}
@@ -433,6 +433,6 @@ func TestAdoptNodePlugin(t *testing.T) {
 	world.eventually("the adoption", adopted(state{generation: 1, hasFormerVolume: true}))
 	world.waitForCondition(driver, names.ConditionReady, metav1.ConditionFalse, csi.ReasonRollingOut)
 
-	update(world, driver, func(driver *csiv1.Driver) { driver.Spec.Log = &csiv1.LogSpec{Verbosity: 3} })
+	world.update(driver, func(driver *csiv1.Driver) { driver.Spec.Log = &csiv1.LogSpec{Verbosity: 3} })
 	world.eventually("the update", adopted(state{generation: 2, hasFormerVolume: false}))
 }

@@ -66,7 +66,7 @@ func TestOlderReplicationDisplacesTheAcceptedOne(t *testing.T) {
 	world.create(world.replication("new", replicationSpec{local: "p", remote: "rn"}))
 	world.waitForPhase("new", accepted)
 	world.waitForPhase("old", notFound("elsewhere"))
-	update(world, old, func(r *csiv1.ClientProfileReplication) { r.Spec.LocalClientProfile = "p" })
+	world.update(old, func(r *csiv1.ClientProfileReplication) { r.Spec.LocalClientProfile = "p" })
 	world.waitForPhase("old", accepted)
 	world.waitForPhase("new", lostTo("old", "p"))
 	world.waitForConfig("p>ro")
@@ -98,7 +98,7 @@ func TestMovedReplicationUpdatesBothProfiles(t *testing.T) {
 	world.waitForPhase("mover", accepted)
 	world.waitForPhase("second", lostTo("mover", "pa"))
 	world.waitForPhase("inb", accepted)
-	update(world, mover, func(r *csiv1.ClientProfileReplication) { r.Spec.LocalClientProfile = "pb" })
+	world.update(mover, func(r *csiv1.ClientProfileReplication) { r.Spec.LocalClientProfile = "pb" })
 	world.waitForPhase("mover", accepted)
 	world.waitForPhase("second", accepted)
 	world.waitForPhase("inb", lostTo("mover", "pb"))
@@ -215,7 +215,7 @@ func TestTerminatingReplicationYieldsButStillBlocksItsProfile(t *testing.T) {
 	p := world.profile("p")
 	world.delete(p)
 	world.waitUntilBlockedBy(p, "a")
-	update(world, a, func(r *csiv1.ClientProfileReplication) { r.Finalizers = nil })
+	world.update(a, func(r *csiv1.ClientProfileReplication) { r.Finalizers = nil })
 	world.waitUntilGone(p)
 	world.waitForConfig("")
 }
@@ -307,7 +307,7 @@ func TestReplicationNoticesItsProfileComingAndGoing(t *testing.T) {
 	p := world.profile("p")
 	world.delete(p)
 	world.waitUntilBlockedBy(p, "r")
-	update(world, p, func(p *csiv1.ClientProfile) { p.Finalizers = nil })
+	world.update(p, func(p *csiv1.ClientProfile) { p.Finalizers = nil })
 	world.waitUntilGone(p)
 	world.waitForPhase("r", notFound("p"))
 	world.waitForConfig("")
@@ -353,7 +353,7 @@ func TestConcurrentCSIConfigWritesLoseNothing(t *testing.T) {
 	// Meanwhile a person adds records and a key by hand.
 	for i := range n {
 		cm := &corev1.ConfigMap{Name: clusterconfig.ConfigMapName, Namespace: world.ns}
-		update(world, cm, func(cm *corev1.ConfigMap) {
+		world.update(cm, func(cm *corev1.ConfigMap) {
 			f, err := clusterconfig.Parse(cm.Data[clusterconfig.ConfigKey])
 			if err != nil {
 				t.Fatal(err)
@@ -608,7 +608,7 @@ func TestReplicationReportsWhenItWasPublished(t *testing.T) {
 	// Another destination gets another digest and a later time.
 	first := *r.Status.Published
 	world.waitForNextSecond()
-	update(world, r, func(r *csiv1.ClientProfileReplication) { r.Spec.RemoteClientProfile = "y" })
+	world.update(r, func(r *csiv1.ClientProfileReplication) { r.Spec.RemoteClientProfile = "y" })
 	world.waitForConfig("p>y")
 	world.eventually("since when", func() string {
 		if err := world.Get(world.Context(), client.ObjectKeyFromObject(r), r); err != nil {
@@ -716,7 +716,7 @@ func TestProfileKeepsUpWithFrequentSpecUpdates(t *testing.T) {
 	p := world.profile("p")
 	world.create(p)
 	for i := range 40 {
-		update(world, p, func(p *csiv1.ClientProfile) {
+		world.update(p, func(p *csiv1.ClientProfile) {
 			p.Spec.CephFs = &csiv1.CephFsConfigSpec{KernelMountOptions: map[string]string{"round": fmt.Sprint(i)}}
 		})
 	}

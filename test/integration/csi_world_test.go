@@ -188,7 +188,7 @@ func (world *csiWorld) delete(o client.Object) {
 }
 
 // update reads obj, changes it with f and writes it, retrying on conflict.
-func update[T client.Object](world *csiWorld, obj T, f func(T)) {
+func (world *csiWorld) update[T client.Object](obj T, f func(T)) {
 	world.Helper()
 	for {
 		if err := world.Get(world.Context(), client.ObjectKeyFromObject(obj), obj); err != nil {

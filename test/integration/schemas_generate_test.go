@@ -14,7 +14,7 @@ import (
 // generator makes values that have the shape of a schema. They may break its patterns and rules.
 type generator struct{ *rand.Rand }
 
-func pick[T any](g generator, values ...T) T { return values[g.IntN(len(values))] }
+func (g generator) pick[T any](values ...T) T { return values[g.IntN(len(values))] }
 
 // value returns a value for s. It resembles example, unless that is nil. A condition g.IntN(8) > 0 picks the ordinary
 // case seven times in eight, and leaves the rest to an extreme one.
@@ -36,27 +36,27 @@ func (g generator) value(s apiextensionsv1.JSONSchemaProps, example any) any {
 		return example
 	case len(s.Enum) > 0:
 		var value any
-		_ = json.Unmarshal(pick(g, s.Enum...).Raw, &value) // it is from a CRD
+		_ = json.Unmarshal(g.pick(s.Enum...).Raw, &value) // it is from a CRD
 		return value
 	case s.XIntOrString && g.IntN(8) > 0:
-		return pick[any](g, int64(0), int64(1), "1Gi", "100m")
+		return g.pick[any](int64(0), int64(1), "1Gi", "100m")
 	case s.XIntOrString:
-		return pick[any](g, int64(-1), int64(1<<40), "50%", "1e1.5", "9e99", "1e-999999999", "8Ei")
+		return g.pick[any](int64(-1), int64(1<<40), "50%", "1e1.5", "9e99", "1e-999999999", "8Ei")
 	case s.Type == "boolean":
 		return g.IntN(2) == 0
 	case s.Type == "integer" && g.IntN(8) > 0:
-		return pick[int64](g, 0, 1, 2, 3, 5, 80, -1, 1000)
+		return g.pick[int64](0, 1, 2, 3, 5, 80, -1, 1000)
 	case s.Type == "integer":
-		return pick[int64](g, math.MaxInt32, math.MinInt64, math.MaxInt64)
+		return g.pick[int64](math.MaxInt32, math.MinInt64, math.MaxInt64)
 	case s.Type == "number":
-		return pick(g, 0, 0.5, 1, -1, 1e300)
+		return g.pick(0, 0.5, 1, -1, 1e300)
 	}
 	return g.text()
 }
 
 // text returns a string that some field gives a meaning to, or that is likely to upset a parser.
 func (g generator) text() string {
-	return pick(g, "", "a", "a", "0", "1", "-1", "true", "all", "osd", "mon", "host", "1h", "0s", "/", "/a/../b", "a,b", "a:b", "a=b", "a.b", "(", "%s", " ",
+	return g.pick("", "a", "a", "0", "1", "-1", "true", "all", "osd", "mon", "host", "1h", "0s", "/", "/a/../b", "a,b", "a:b", "a=b", "a.b", "(", "%s", " ",
 		"\n", "é", "{}", "1e-999999999", "10.0.0.1", "10.0.0.0/8", "[::1]:1",
 		"http://127.0.0.1:1", "my-store", "replicapool", "myfs", rookNamespace, strings.Repeat("a", 300))
 }
@@ -76,14 +76,14 @@ func (g generator) object(s apiextensionsv1.JSONSchemaProps, example map[string]
 	}
 
 	// A schema without properties is a map. It gets the keys of the example, and one more.
-	for _, key := range append(slices.Sorted(maps.Keys(example)), pick(g, g.text(), "maxObjects", "maxSize", "bucketPolicy", "memory", "size")) {
+	for _, key := range append(slices.Sorted(maps.Keys(example)), g.pick(g.text(), "maxObjects", "maxSize", "bucketPolicy", "memory", "size")) {
 		switch {
 		case s.AdditionalProperties != nil && s.AdditionalProperties.Schema != nil:
 			obj[key] = g.value(*s.AdditionalProperties.Schema, example[key])
 		case example[key] != nil:
 			obj[key] = example[key]
 		case g.IntN(2) == 0:
-			obj[key] = pick[any](g, g.text(), g.text(), int64(1000), true, nil, []any{"a"}, map[string]any{"a": "b"})
+			obj[key] = g.pick[any](g.text(), g.text(), int64(1000), true, nil, []any{"a"}, map[string]any{"a": "b"})
 		}
 	}
 	return obj

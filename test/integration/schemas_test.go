@@ -87,7 +87,7 @@ func TestAcceptedObjectsDoNotPanic(t *testing.T) {
 			end := time.Now().Add(*search / time.Duration(len(crds)))
 			for seed := *firstSeed; seed < *firstSeed+*seeds || time.Now().Before(end); seed++ {
 				g := generator{rand.New(rand.NewPCG(seed, uint64(len(kind))))}
-				stored := generate(t, api, scratch, g, schema, pick(g, examples[kind]...))
+				stored := generate(t, api, scratch, g, schema, g.pick(examples[kind]...))
 				if stored == nil {
 					continue
 				}

@@ -69,7 +69,7 @@ func (f *fixture) adopt() {
 	}
 
 	for _, kind := range []kit.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}} {
-		for _, obj := range list(f, kind) {
+		for _, obj := range f.list(kind) {
 			kept := workloads[obj.GetName()] != "" && obj.GetLabels()["app"] != "rook-ceph-mgr"
 			if kept && obj.GetAnnotations()[names.AdoptedAnnotation] == "" {
 				f.T.Errorf("%s was not adopted", kit.Name(obj))
@@ -82,7 +82,7 @@ func (f *fixture) adopt() {
 // Rook's, and must contain text, such as an image or an argument.
 func (f *fixture) expectCastellanPods(prefix, text string) {
 	f.T.Helper()
-	for _, d := range list(f, &appsv1.Deployment{}) {
+	for _, d := range f.list(&appsv1.Deployment{}) {
 		if d.Labels["app"] == "rook-ceph-nvmeof" {
 			continue // it does not run Ceph's image
 		}
@@ -99,7 +99,7 @@ func (f *fixture) expectCastellanPods(prefix, text string) {
 func TestAdoptEveryKind(t *testing.T) {
 	f := withEveryKind(t)
 	for _, kind := range child.Kinds() {
-		if len(list(f, kind)) == 0 {
+		if len(f.list(kind)) == 0 {
 			t.Errorf("package rook creates no %s", kit.KindOf(kind))
 		}
 	}
@@ -155,7 +155,7 @@ func TestMixedVersionsAtAdoption(t *testing.T) {
 	// Rook has upgraded only mon a.
 	f.patch(cluster(), `spec: {cephVersion: {image: "`+newImage+`"}}`)
 	f.patch(cluster(), `status: {version: {image: "`+newImage+`", version: 20.2.5-0}}`)
-	mon := get(f, daemon("mon-a"))
+	mon := f.get(daemon("mon-a"))
 	mon.Labels[names.CephVersionLabel] = "20.2.5-0"
 	mon.Spec.Template.Spec.Containers[0].Image = newImage
 	f.check(f.Client.Update(t.Context(), mon))
@@ -163,7 +163,7 @@ func TestMixedVersionsAtAdoption(t *testing.T) {
 	before := f.workloads()
 	f.reconcile()
 	f.equal("restarts", "", f.restarted(before))
-	if c := statustest.Find(get(f, cluster()), names.ComponentMon); !strings.Contains(c.Message, "mixed Ceph versions, 20.2.4 and 20.2.5") {
+	if c := statustest.Find(f.get(cluster()), names.ComponentMon); !strings.Contains(c.Message, "mixed Ceph versions, 20.2.4 and 20.2.5") {
 		t.Errorf("status.components.mon = %+v, want it to name both versions", c)
 	}
 
@@ -187,7 +187,7 @@ func TestOSDWithoutScan(t *testing.T) {
 	f.patch(&corev1.Node{Name: "node3"}, `metadata: {labels: {topology.kubernetes.io/zone: new}}`)
 	f.patch(cluster(), `spec: {storage: {nodes: [{name: node1}, {name: node2}]}}`)
 	f.adopt()
-	f.equal("record", "", get(f, daemon("osd-5")).Annotations[names.OSDRecordAnnotation])
+	f.equal("record", "", f.get(daemon("osd-5")).Annotations[names.OSDRecordAnnotation])
 
 	// node3 returns to the spec, and the disk of osd.5 has another name.
 	before := f.workloads()
@@ -198,7 +198,7 @@ func TestOSDWithoutScan(t *testing.T) {
 	f.reconcile()
 	f.equal("restarted", "osd-4", f.restarted(before))
 	f.expectCastellanPods("rook-ceph-osd-4", "--crush-location=root=default host=node3 --")
-	if record := get(f, daemon("osd-5")).Annotations[names.OSDRecordAnnotation]; !strings.Contains(record, "/dev/sdx") {
+	if record := f.get(daemon("osd-5")).Annotations[names.OSDRecordAnnotation]; !strings.Contains(record, "/dev/sdx") {
 		t.Errorf("the record of osd.5 after the scan is %s, want it to have /dev/sdx", record)
 	}
 }

@@ -42,10 +42,10 @@ func keys[V any](m map[string]V) string { return strings.Join(slices.Sorted(maps
 // expectRookCanRead checks the table "What Rook needs" of the guide, parsing each value as Rook does.
 func (f *fixture) expectRookCanRead() {
 	f.T.Helper()
-	cl := get(f, cluster())
+	cl := f.get(cluster())
 	protected := []string{"ceph.rook.io/disaster-protection"}
-	identity := get(f, &corev1.Secret{ObjectMeta: meta("rook-ceph-mon")})
-	mons := get(f, configMap("rook-ceph-mon-endpoints"))
+	identity := f.get(&corev1.Secret{ObjectMeta: meta("rook-ceph-mon")})
+	mons := f.get(configMap("rook-ceph-mon-endpoints"))
 	f.equal("identity", []any{"ceph-secret ceph-username fsid mon-secret", protected, f.ceph.FSID()}, []any{keys(identity.Data), identity.Finalizers, string(identity.Data["fsid"])})
 	f.equal("mon endpoints", []any{protected, "2"}, []any{mons.Finalizers, mons.Data["maxMonId"]})
 
@@ -55,11 +55,11 @@ func (f *fixture) expectRookCanRead() {
 	f.check(json.Unmarshal([]byte(mons.Data["mapping"]), &mapping))
 	for pair := range strings.SplitSeq(mons.Data["data"], ",") {
 		id, addr, _ := strings.Cut(pair, "=")
-		f.equal("address of mon "+id, get(f, &corev1.Service{ObjectMeta: meta("rook-ceph-mon-" + id)}).Spec.ClusterIP+":6789", addr)
-		f.equal("node of mon "+id, get(f, daemon("mon-"+id)).Spec.Template.Spec.NodeSelector[corev1.LabelHostname], mapping.Node[id].Hostname)
+		f.equal("address of mon "+id, f.get(&corev1.Service{ObjectMeta: meta("rook-ceph-mon-" + id)}).Spec.ClusterIP+":6789", addr)
+		f.equal("node of mon "+id, f.get(daemon("mon-" + id)).Spec.Template.Spec.NodeSelector[corev1.LabelHostname], mapping.Node[id].Hostname)
 	}
 
-	for _, d := range list(f, &appsv1.Deployment{}) {
+	for _, d := range f.list(&appsv1.Deployment{}) {
 		if want, ok := selectors[strings.TrimPrefix(d.Labels["app"], "rook-ceph-")]; ok {
 			f.equal("selector of "+d.Name, want, keys(d.Spec.Selector.MatchLabels))
 			f.equal(d.Name+" is controlled by its resource", "ceph.rook.io/v1", ptr.Deref(metav1.GetControllerOf(d), metav1.OwnerReference{}).APIVersion)
@@ -73,17 +73,17 @@ func (f *fixture) expectRookCanRead() {
 	// Rook derives the user from the status, and deletes the others.
 	for _, user := range []string{"csi-rbd-node", "csi-rbd-provisioner", "csi-cephfs-node", "csi-cephfs-provisioner"} {
 		id := fmt.Sprintf("%s.%d", user, cl.Status.Cephx.CSI.KeyGeneration)
-		f.equal(user, map[string][]byte{"userID": []byte(id), "userKey": []byte(f.ceph.Key("client." + id))}, get(f, &corev1.Secret{ObjectMeta: meta("rook-" + user)}).Data)
+		f.equal(user, map[string][]byte{"userID": []byte(id), "userKey": []byte(f.ceph.Key("client." + id))}, f.get(&corev1.Secret{ObjectMeta: meta("rook-" + user)}).Data)
 	}
 
-	get(f, &csiv1.ClientProfile{ObjectMeta: meta(ns)})
+	f.get(&csiv1.ClientProfile{ObjectMeta: meta(ns)})
 }
 
 // expectOSDRecord checks the environment, arguments, labels and annotation of an OSD's Deployment, from which Rook learns about the
 // OSD.
 func (f *fixture) expectOSDRecord(o osd.OSD) {
 	f.T.Helper()
-	d := get(f, daemon(fmt.Sprint("osd-", o.ID)))
+	d := f.get(daemon(fmt.Sprint("osd-", o.ID)))
 	pod := d.Spec.Template.Spec
 	env := map[string]string{}
 	for _, e := range pod.Containers[0].Env {
@@ -122,7 +122,7 @@ func TestRookCanReadANewCluster(t *testing.T) {
 	f.reconcile()
 	f.Pool("gateways", "rbd")
 	for _, kind := range child.Kinds() {
-		for _, obj := range list(byRook, kind) {
+		for _, obj := range byRook.list(kind) {
 			obj.SetResourceVersion("")
 			obj.SetManagedFields(nil)
 			f.check(f.Client.Create(t.Context(), obj))
@@ -133,7 +133,7 @@ func TestRookCanReadANewCluster(t *testing.T) {
 
 	f.expectRookCanRead()
 	for _, kind := range []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}, &corev1.Service{}, &csiv1.ClientProfile{}} {
-		for _, want := range list(byRook, kind) {
+		for _, want := range byRook.list(kind) {
 			d, isDeployment := want.(*appsv1.Deployment)
 			notADaemon := isDeployment && d.Labels["rook_cluster"] == ""
 			hashedName := isDeployment && d.Labels["node_name"] == "node1" // node1 stands for a node with a long name
@@ -170,9 +170,9 @@ func TestUnknownOSDOnPVCIsNotTouched(t *testing.T) {
 	f.patch(cluster(), `spec: {resources: {osd: {limits: {memory: 6Gi}}}}`)
 	f.reconcile()
 
-	anchored := get(f, daemon("osd-0")) // it only gains an owner
+	anchored := f.get(daemon("osd-0")) // it only gains an owner
 	f.equal(d.Name, []any{d.Labels, d.Annotations, d.Spec}, []any{anchored.Labels, anchored.Annotations, anchored.Spec})
 	for _, obj := range []kit.Object{pvc, key} {
-		f.equal("version of "+kit.Name(obj), obj.GetResourceVersion(), get(f, obj).GetResourceVersion())
+		f.equal("version of "+kit.Name(obj), obj.GetResourceVersion(), f.get(obj).GetResourceVersion())
 	}
 }

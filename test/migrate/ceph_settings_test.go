@@ -23,14 +23,14 @@ func TestOverrideThatCephCannotParse(t *testing.T) {
 	f.patch(configMap(podspec.ConfigOverride), `data: {config: "[global]\na = b"}`)
 	f.reconcile()
 	f.expectReady()
-	f.equal("override", "[global]\na = b\n", get(f, configMap(podspec.ConfigOverride)).Data["config"])
+	f.equal("override", "[global]\na = b\n", f.get(configMap(podspec.ConfigOverride)).Data["config"])
 
 	workloads := f.workloads()
 	f.patch(configMap(podspec.ConfigOverride), `data: {config: "[global]\na: b\n"}`)
 	f.patch(cluster(), `spec: {annotations: {mgr: {a: b}}}`)
 	f.reconcile()
 	f.equal("restarted", "", f.restarted(workloads))
-	f.equal("reason", "InvalidConfigOverride", string(statustest.Find(get(f, cluster()), names.ComponentConfig).Reason))
+	f.equal("reason", "InvalidConfigOverride", string(statustest.Find(f.get(cluster()), names.ComponentConfig).Reason))
 
 	f.patch(configMap(podspec.ConfigOverride), `data: {config: ""}`)
 	f.reconcile()
@@ -51,7 +51,7 @@ func TestClusterSettingsReachTheSameObjectsAsInRook(t *testing.T) {
 	for _, obj := range []client.Object{
 		configMap(endpoints.ConfigMap), &corev1.Secret{ObjectMeta: meta(identity.Secret)}, &corev1.Secret{ObjectMeta: meta(identity.AdminKeyring)},
 	} {
-		f.equal("the clusterMetadata annotation of "+obj.GetName(), "me", get(f, obj).GetAnnotations()["sync"])
+		f.equal("the clusterMetadata annotation of "+obj.GetName(), "me", f.get(obj).GetAnnotations()["sync"])
 	}
 }
 

@@ -266,7 +266,7 @@ func TestCheckPredictsRestarts(t *testing.T) {
 	f := withEveryKind(t)
 	changed := map[string]bool{}
 	workloads := f.workloads()
-	for _, d := range list(f, &appsv1.Deployment{}) {
+	for _, d := range f.list(&appsv1.Deployment{}) {
 		// A CSI controller is left out, because adoption changes its Driver to match its pods.
 		if app := d.Spec.Template.Labels["app"]; workloads[d.Name] != "" && !changed[app] && !strings.HasSuffix(app, "-ctrlplugin") {
 			changed[app] = true

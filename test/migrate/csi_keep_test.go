@@ -47,15 +47,15 @@ func withDriver(t *testing.T, setup driverSetup) *fixture {
 
 // renewDriverPods has the operator replace the adopted pods, and returns what that changes.
 func (f *fixture) renewDriverPods() string {
-	controller := get(f, adoptedController())
-	node := get(f, newNodePlugin())
+	controller := f.get(adoptedController())
+	node := f.get(newNodePlugin())
 	const renew = `metadata: {annotations: {` + names.AdoptedAnnotation + `: null}}`
 	f.patch(adoptedController(), renew)
 	f.patch(newNodePlugin(), renew)
 	f.reconcile()
 	return layout.Describe(slices.Concat(
-		layout.Changes(get(f, adoptedController()).Spec.Template, controller.Spec.Template),
-		layout.Changes(get(f, newNodePlugin()).Spec.Template, node.Spec.Template)))
+		layout.Changes(f.get(adoptedController()).Spec.Template, controller.Spec.Template),
+		layout.Changes(f.get(newNodePlugin()).Spec.Template, node.Spec.Template)))
 }
 
 func TestAdoptedDriverKeepsWhatItsPodsDo(t *testing.T) {
@@ -101,7 +101,7 @@ func TestAdoptedDriverKeepsWhatItsPodsDo(t *testing.T) {
 			f.reconcile()
 			f.equal("restarted", "", f.restarted(before))
 			f.equal("what the next pods do differently", "", f.renewDriverPods())
-			f.equal("the strategy", appsv1.RecreateDeploymentStrategyType, get(f, adoptedController()).Spec.Strategy.Type)
+			f.equal("the strategy", appsv1.RecreateDeploymentStrategyType, f.get(adoptedController()).Spec.Strategy.Type)
 		})
 	}
 }
@@ -123,7 +123,7 @@ func TestEditsAfterTheAdoptionApply(t *testing.T) {
 	f.reconcile()
 	f.patch(adoptedDriver(), "spec: {controllerPlugin: {hostNetwork: true}}")
 	f.reconcile()
-	f.equal("the host network", true, get(f, adoptedController()).Spec.Template.Spec.HostNetwork)
+	f.equal("the host network", true, f.get(adoptedController()).Spec.Template.Spec.HostNetwork)
 }
 
 // The pods lack the Driver's clusterName because their workloads are paused. Adoption must not remove it from the spec.
@@ -133,7 +133,7 @@ func TestPausedWorkloadsUndoNoEdit(t *testing.T) {
 	f.patch(adoptedController(), pause)
 	f.patch(newNodePlugin(), pause)
 	f.reconcile()
-	f.equal("the Driver's clusterName", new("east"), get(f, adoptedDriver()).Spec.ClusterName)
+	f.equal("the Driver's clusterName", new("east"), f.get(adoptedDriver()).Spec.ClusterName)
 }
 
 // The chart's image set has a newer ceph-csi than the pods. Adoption pins the running version until the user removes the pin.
@@ -147,9 +147,9 @@ func TestAdoptedDriverChangesItsVersionInAStepOfItsOwn(t *testing.T) {
 		return w
 	}))
 
-	plugin := func() corev1.Container { return get(f, adoptedController()).Spec.Template.Spec.Containers[0] }
+	plugin := func() corev1.Container { return f.get(adoptedController()).Spec.Template.Spec.Containers[0] }
 	f.equal("the image after the switch", "quay.io/cephcsi/cephcsi:v3.16.0", plugin().Image)
-	f.expectText("the conditions", fmt.Sprint(get(f, adoptedDriver()).Status.Conditions), "change spec.imageSet", "older than ceph-csi v3.17")
+	f.expectText("the conditions", fmt.Sprint(f.get(adoptedDriver()).Status.Conditions), "change spec.imageSet", "older than ceph-csi v3.17")
 	f.expectText("the operator's values", fmt.Sprint(f.installation().Values()), "cephcsi:v3.16.0")
 
 	f.patch(adoptedDriver(), "spec: {imageSet: null}")
@@ -166,7 +166,7 @@ func TestWithoutCSIResources(t *testing.T) {
 			f.Core("sdb")
 			f.Block()
 			f.File()
-			profiles := list(f, &csiv1.ClientProfile{})
+			profiles := f.list(&csiv1.ClientProfile{})
 			for _, p := range profiles {
 				f.patch(p, "metadata: {finalizers: null}")
 				f.check(f.Client.Delete(t.Context(), p))
@@ -183,8 +183,8 @@ func TestWithoutCSIResources(t *testing.T) {
 
 			f.store.Fail(nil)
 			f.expectReady()
-			f.equal("ClientProfiles", 0, len(list(f, &csiv1.ClientProfile{})))
-			if conditions := fmt.Sprint(get(f, cluster()).Status.Conditions); strings.Contains(conditions, "CSI") {
+			f.equal("ClientProfiles", 0, len(f.list(&csiv1.ClientProfile{})))
+			if conditions := fmt.Sprint(f.get(cluster()).Status.Conditions); strings.Contains(conditions, "CSI") {
 				t.Errorf("the conditions are %s, want none about CSI", conditions)
 			}
 		})
@@ -197,5 +197,5 @@ func TestConnectionThatIsNoLongerUpdatedIsReported(t *testing.T) {
 	f.reconcile()
 	f.operatorSettings = map[string]string{"ROOK_CREATE_CSI_OPERATOR_RESOURCES": "false"}
 	f.reconcile()
-	f.expectText("the conditions", fmt.Sprint(get(f, cluster()).Status.Conditions), "no longer follows the mons")
+	f.expectText("the conditions", fmt.Sprint(f.get(cluster()).Status.Conditions), "no longer follows the mons")
 }

@@ -65,7 +65,7 @@ func (f *fixture) has(obj client.Object) bool {
 }
 
 func (f *fixture) heldLeases() int {
-	return len(slices.DeleteFunc(list(f, &coordinationv1.Lease{}), func(l *coordinationv1.Lease) bool { return l.Spec.HolderIdentity == nil }))
+	return len(slices.DeleteFunc(f.list(&coordinationv1.Lease{}), func(l *coordinationv1.Lease) bool { return l.Spec.HolderIdentity == nil }))
 }
 
 func (f *fixture) expectText(what, got string, want ...string) {
@@ -131,7 +131,7 @@ func (f *fixture) expectTakenOver() {
 	f.T.Helper()
 	f.equal("Rook's plugins", 0, len(must(former.ReadPlugins(f.T.Context(), f.Client, ns)).List))
 	f.equal("Leases of Rook's pods", 0, f.heldLeases())
-	f.equal("what the new node plugin lacks", "", f.Lacks(&get(f, newNodePlugin()).Spec.Template.Spec))
+	f.equal("what the new node plugin lacks", "", f.Lacks(&f.get(newNodePlugin()).Spec.Template.Spec))
 }
 
 // kittest.Run repeats the takeover with a crash at every effect.
@@ -171,7 +171,7 @@ func TestTakeoverKeepsTheSettings(t *testing.T) {
 	f.Plugin("nfs", "v5.2.0", "v4.0.1")
 	f.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: rook-ceph-csi-kms-config, namespace: rook-ceph}, data: {config.json: "{}"}}`)
 	f.patch(configMap("rook-ceph-csi-mapping-config"), `data: {csi-mapping-config-json: '[{"ClusterIDMapping":{"west":"rook-ceph"},"RBDPoolIDMapping":[{"7":"2"}]}]'}`)
-	registered := get(f, &storagev1.CSIDriver{Name: name})
+	registered := f.get(&storagev1.CSIDriver{Name: name})
 	f.takeOver()
 
 	var want csiv1.DriverSpec
@@ -190,17 +190,17 @@ func TestTakeoverKeepsTheSettings(t *testing.T) {
     resources: {plugin: *large, provisioner: *small, attacher: *small, resizer: *small, snapshotter: *small},
     containerExtraArgs: {csi-rbdplugin: [--setmetadata=true], csi-snapshotter: [--enable-volume-group-snapshots=true],
       csi-provisioner: [--feature-gates=HonorPVReclaimPolicy=true, --feature-gates=CrossNamespaceVolumeDataSource=true]}}}`), &want))
-	f.equal("the Driver", want, get(f, &csiv1.Driver{ObjectMeta: meta(name)}).Spec)
+	f.equal("the Driver", want, f.get(&csiv1.Driver{ObjectMeta: meta(name)}).Spec)
 
-	cephfs := get(f, &csiv1.Driver{ObjectMeta: meta(ns + ".cephfs.csi.ceph.com")}).Spec
+	cephfs := f.get(&csiv1.Driver{ObjectMeta: meta(ns + ".cephfs.csi.ceph.com")}).Spec
 	f.equal("CephFS", "kernel volumeGroupSnapshot", fmt.Sprintf("%s %s", cephfs.CephFsClientType, cephfs.SnapshotPolicy))
-	get(f, &appsv1.DaemonSet{ObjectMeta: meta(ns + ".nfs.csi.ceph.com-nodeplugin")})
-	f.expectText("the controller", get(f, &appsv1.Deployment{ObjectMeta: meta(name + "-ctrlplugin")}).String(), "cephcsi:v3.14.2", "provisioner:v4.0.1")
+	f.get(&appsv1.DaemonSet{ObjectMeta: meta(ns + ".nfs.csi.ceph.com-nodeplugin")})
+	f.expectText("the controller", f.get(&appsv1.Deployment{ObjectMeta: meta(name + "-ctrlplugin")}).String(), "cephcsi:v3.14.2", "provisioner:v4.0.1")
 
-	now := get(f, registered.DeepCopy())
+	now := f.get(registered.DeepCopy())
 	registered.Spec.PodInfoOnMount = new(true) // as on a new cluster, now that the pods are no longer Rook's
 	f.equal("the CSIDriver", []any{registered.UID, registered.Spec}, []any{now.UID, now.Spec})
-	f.equal("the peer's pools", "[{rook-ceph west [[2 7]]}]", fmt.Sprint(list(f, &csiv1.ClientProfileMapping{})[0].Spec.Mappings))
+	f.equal("the peer's pools", "[{rook-ceph west [[2 7]]}]", fmt.Sprint(f.list(&csiv1.ClientProfileMapping{})[0].Spec.Mappings))
 }
 
 func TestTakeoverUsesTheChartsImagesIfTheyAreTheSame(t *testing.T) {
@@ -208,7 +208,7 @@ func TestTakeoverUsesTheChartsImagesIfTheyAreTheSame(t *testing.T) {
 	images := must(former.ReadPlugins(t.Context(), f.Client, ns)).Images()
 	f.check(f.Client.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: meta(former.ChartImageSet), Data: images}))
 	f.takeOver()
-	f.equal("the image set", former.ChartImageSet, get(f, &csiv1.Driver{ObjectMeta: meta(rbdDriver)}).Spec.ImageSet.Name)
+	f.equal("the image set", former.ChartImageSet, f.get(&csiv1.Driver{ObjectMeta: meta(rbdDriver)}).Spec.ImageSet.Name)
 }
 
 // If the user has created the Driver, the takeover uses it as it is.
@@ -219,7 +219,7 @@ func TestUsersDriverTakesOver(t *testing.T) {
   spec: {nodePlugin: {serviceAccountName: mine}, controllerPlugin: {serviceAccountName: mine}}}`)
 	f.takeOver()
 	f.expectTakenOver()
-	f.equal("the ServiceAccount", "mine", get(f, newNodePlugin()).Spec.Template.Spec.ServiceAccountName)
+	f.equal("the ServiceAccount", "mine", f.get(newNodePlugin()).Spec.Template.Spec.ServiceAccountName)
 
 	// A later run leaves the Lease of a new pod alone.
 	f.create(`{apiVersion: v1, kind: Pod, metadata: {name: new, namespace: rook-ceph, labels: {app: ` + rbdDriver + `-ctrlplugin}}}`)
@@ -235,9 +235,9 @@ func TestTakeoverAfterRookHasRunAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := withRooksPlugin(t)
 			again := oldNodePlugin()
-			again.Spec = get(f, oldNodePlugin()).Spec
+			again.Spec = f.get(oldNodePlugin()).Spec
 			f.takeOver()
-			first := get(f, newNodePlugin()).UID
+			first := f.get(newNodePlugin()).UID
 
 			// Rook creates its node plugin again.
 			f.check(f.Client.Create(t.Context(), again))
@@ -261,14 +261,14 @@ func TestTakeoverAfterRookHasRunAgain(t *testing.T) {
 func TestCephCSIOfTheSameNameIsLeftAlone(t *testing.T) {
 	f := withRooksPlugin(t, "rook-ceph-csi-config", "upstream-config")
 	f.takeOver()
-	get(f, oldNodePlugin())
-	f.equal("Drivers", 0, len(list(f, &csiv1.Driver{})))
+	f.get(oldNodePlugin())
+	f.equal("Drivers", 0, len(f.list(&csiv1.Driver{})))
 }
 
 // An old node plugin's pod is on a lost node, so it never ends. The takeover waits for it until its deletion is overdue.
 func TestTakeoverWaitsForTheOldPods(t *testing.T) {
 	f := withRooksPlugin(t)
-	template := get(f, oldNodePlugin()).Spec.Template
+	template := f.get(oldNodePlugin()).Spec.Template
 	pod := &corev1.Pod{ObjectMeta: meta("old"), Spec: template.Spec}
 	pod.Labels = template.Labels
 	pod.Finalizers = []string{"example.com/lost-node"}
@@ -277,7 +277,7 @@ func TestTakeoverWaitsForTheOldPods(t *testing.T) {
 	f.equal("a new plugin beside an orphaned pod", false, f.has(newNodePlugin()))
 
 	f.check(f.Client.Delete(t.Context(), pod))
-	f.now = get(f, pod).DeletionTimestamp.Add(-time.Hour)
+	f.now = f.get(pod).DeletionTimestamp.Add(-time.Hour)
 	f.takeOver()
 	f.equal("a new plugin beside a stopping pod", false, f.has(newNodePlugin()))
 	f.equal("Leases", rooksLeases, f.heldLeases())
@@ -331,7 +331,7 @@ func TestTakeoverBlockers(t *testing.T) {
 		},
 		"pod network": {
 			block: func(f *fixture) {
-				template := get(f, oldNodePlugin()).Spec.Template
+				template := f.get(oldNodePlugin()).Spec.Template
 				pod := &corev1.Pod{ObjectMeta: meta("outdated"), Spec: template.Spec}
 				pod.Labels = template.Labels
 				pod.Spec.HostNetwork = false
@@ -367,7 +367,7 @@ func TestTakeoverBlockers(t *testing.T) {
 			before := f.workloads()
 			f.takeOver()
 			f.equal("replaced", "", f.restarted(before))
-			f.expectText("the Driver's message", get(f, &csiv1.Driver{ObjectMeta: meta(rbdDriver)}).Status.Message, c.named)
+			f.expectText("the Driver's message", f.get(&csiv1.Driver{ObjectMeta: meta(rbdDriver)}).Status.Message, c.named)
 
 			c.resolve(f)
 			f.takeOver()
@@ -396,7 +396,7 @@ func TestOldAndNewPodsFollowTheMons(t *testing.T) {
 
 	// records describes each record of a ConfigMap as "clusterID/radosNamespace[mons] ".
 	records := func(name, key string) (summary string) {
-		file := must(clusterconfig.Parse(get(f, configMap(name)).Data[key]))
+		file := must(clusterconfig.Parse(f.get(configMap(name)).Data[key]))
 		for _, id := range file.IDs() {
 			record, _, err := file.Get(id)
 			f.check(err)
@@ -466,10 +466,10 @@ func TestAdoptedDriver(t *testing.T) {
 	// The controller's NetworkPolicy restricts only ingress, but keeps a rule for egress that the user adds.
 	policy := &networkingv1.NetworkPolicy{ObjectMeta: meta(rbdDriver + "-ctrlplugin")}
 	f.reconcile()
-	f.equal("a new policy", "[Ingress]", fmt.Sprint(get(f, policy).Spec.PolicyTypes))
+	f.equal("a new policy", "[Ingress]", fmt.Sprint(f.get(policy).Spec.PolicyTypes))
 	f.patch(policy, `spec: {policyTypes: [Ingress, Egress], egress: [{}]}`)
 	f.reconcile()
-	f.equal("a policy that allows egress", "[Ingress Egress]", fmt.Sprint(get(f, policy).Spec.PolicyTypes))
+	f.equal("a policy that allows egress", "[Ingress Egress]", fmt.Sprint(f.get(policy).Spec.PolicyTypes))
 }
 
 // keptCSIAccounts returns the manifests that the operator's chart renders for the output of "migrate values".
@@ -498,7 +498,7 @@ func TestKernelMountOptionsOfTheOperator(t *testing.T) {
 	for _, want := range []string{"noatime", "nowsync"} {
 		f.reconcile()
 		var got []string
-		for _, p := range list(f, &csiv1.ClientProfile{}) {
+		for _, p := range f.list(&csiv1.ClientProfile{}) {
 			got = append(got, clusterconfig.MountOptions(p.Spec.CephFs.KernelMountOptions))
 		}
 		f.equal("the options of the cluster and its subvolume group", []string{want, want}, got)

@@ -34,7 +34,7 @@ func TestEveryDaemonHasARow(t *testing.T) {
 		for _, parent := range slices.Backward(strings.Split(row.Spec, ".")) {
 			fields = parent + ": {" + fields + "}"
 		}
-		for _, owner := range list(f, kind) {
+		for _, owner := range f.list(kind) {
 			f.patch(owner, fields)
 		}
 	}
@@ -43,7 +43,7 @@ func TestEveryDaemonHasARow(t *testing.T) {
 
 	// Each rendered Deployment must match its row, and each row must have a Deployment.
 	unused := names.Daemons()
-	for _, d := range list(f, &appsv1.Deployment{}) {
+	for _, d := range f.list(&appsv1.Deployment{}) {
 		pod := d.Spec.Template
 		if pod.Labels["ceph_daemon_type"] == "" || pod.Labels["rendered"] == "" {
 			continue
@@ -80,7 +80,7 @@ func TestEveryDaemonHasARow(t *testing.T) {
 func (f *fixture) expectReservedUsers() {
 	section := regexp.MustCompile(`\[client\.(.+)\]`)
 	found := false
-	for _, secret := range list(f, &corev1.Secret{}) {
+	for _, secret := range f.list(&corev1.Secret{}) {
 		if user := section.FindStringSubmatch(string(secret.Data["keyring"])); user != nil && strings.HasSuffix(secret.Name, "-keyring") {
 			found = true
 			f.equal("client."+user[1]+" is reserved in api/ceph/v1/cephclient_types.go", true, cephv1.ReservedClientName(user[1]))

@@ -115,7 +115,7 @@ func TestDeletionOfEveryKind(t *testing.T) {
 		// This dependent keeps the finalizer foregroundDeletion on the cluster.
 		slow := configMap("slow")
 		slow.Finalizers = []string{"test/hold"}
-		slow.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(get(f, cluster()), cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
+		slow.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(f.get(cluster()), cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
 		before := f.inventory()
 		workloads := f.workloads()
 		f.check(f.Client.Create(ctx, slow))
@@ -127,7 +127,7 @@ func TestDeletionOfEveryKind(t *testing.T) {
 		f.equal("restarted", "", f.restarted(workloads))
 		f.expectSteady()
 		f.expectRecreated("mgr-b", "mds-myfs-b", "rgw-my-store-a", "nfs-my-a")
-		status := get(f, cluster()).Status
+		status := f.get(cluster()).Status
 		f.equal("status", []any{cephv1.ConditionDeleting, "deletion"}, []any{status.Phase, status.BlockedBy[0].Subject})
 		f.patch(slow, `metadata: {finalizers: null}`)
 		f.check(client.IgnoreNotFound(f.Client.Delete(ctx, slow)))
@@ -165,9 +165,9 @@ func TestDeletionOfEveryKind(t *testing.T) {
 		f.expectNoDaemons()
 
 		// Without a confirmed cleanup, what a later cluster needs to reuse the data is retained.
-		get(f, &corev1.Secret{ObjectMeta: meta("rook-ceph-mon")})
-		get(f, &corev1.Service{ObjectMeta: meta("rook-ceph-mon-a")})
-		get(f, configMap("rook-ceph-mon-endpoints"))
+		f.get(&corev1.Secret{ObjectMeta: meta("rook-ceph-mon")})
+		f.get(&corev1.Service{ObjectMeta: meta("rook-ceph-mon-a")})
+		f.get(configMap("rook-ceph-mon-endpoints"))
 	})
 }
 
@@ -180,7 +180,7 @@ func (f *fixture) expectRecreated(daemons ...string) {
 
 	f.reconcile()
 	for _, name := range daemons {
-		get(f, daemon(name))
+		f.get(daemon(name))
 	}
 }
 
@@ -230,7 +230,7 @@ func TestRecreatedResourcesAdoptTheirDaemons(t *testing.T) {
 		f.reconcile()
 
 		f.equal("restarted", "", f.restarted(workloads))
-		for _, d := range list(f, &appsv1.Deployment{}) {
+		for _, d := range f.list(&appsv1.Deployment{}) {
 			if !slices.ContainsFunc(resources, func(o *unstructured.Unstructured) bool { return metav1.IsControlledBy(d, o) }) {
 				t.Errorf("%s has the owners %v, want a recreated resource to control it", d.Name, d.OwnerReferences)
 			}

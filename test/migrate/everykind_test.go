@@ -248,7 +248,7 @@ func (g gitOps) assets() map[string]string {
 	if secret != nil {
 		all["Secret of client.example"] = string(secret.Data["userKey"])
 	}
-	for file, text := range get(g.fixture, configMap("ceph-csi-config")).Data {
+	for file, text := range g.fixture.get(configMap("ceph-csi-config")).Data {
 		for _, word := range regexp.MustCompile(`"clusterID":"[\w-]+"|"old"`).FindAllString(text, -1) {
 			all[file+" "+word] = "exists"
 		}

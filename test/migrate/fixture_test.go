@@ -279,14 +279,14 @@ func daemon(name string) *appsv1.Deployment {
 func configMap(name string) *corev1.ConfigMap { return &corev1.ConfigMap{ObjectMeta: meta(name)} }
 
 // get reads obj into itself and returns it. It ends the test if obj does not exist, so tests also call it only to check that.
-func get[T client.Object](f *fixture, obj T) T {
+func (f *fixture) get[T client.Object](obj T) T {
 	f.T.Helper()
 	f.check(f.Client.Get(f.T.Context(), client.ObjectKeyFromObject(obj), obj))
 	return obj
 }
 
 // list returns the objects of a kind in the cluster's namespace.
-func list[T client.Object](f *fixture, kind T) (all []T) {
+func (f *fixture) list[T client.Object](kind T) (all []T) {
 	for _, obj := range must(kube.Objects(f.T.Context(), f.Client, f.Client.Scheme(), kind, client.InNamespace(ns))) {
 		all = append(all, obj.(T))
 	}
@@ -316,11 +316,11 @@ func (f *fixture) patch(obj client.Object, fields string) {
 // be replaced. Pass the result to restarted.
 func (f *fixture) workloads() map[string]string {
 	all := map[string]string{}
-	for _, d := range list(f, &appsv1.Deployment{}) {
+	for _, d := range f.list(&appsv1.Deployment{}) {
 		all[d.Name] = string(d.UID) + pods.Hash(d.Spec.Template, "")
 	}
 
-	for _, d := range list(f, &appsv1.DaemonSet{}) {
+	for _, d := range f.list(&appsv1.DaemonSet{}) {
 		all[d.Name] = string(d.UID) + pods.Hash(d.Spec.Template, "")
 	}
 
@@ -340,17 +340,17 @@ func (f *fixture) restarted(before map[string]string) string {
 // clientView returns what daemons and clients depend on: keys, addresses, CSI configuration and disruption budgets.
 func (f *fixture) clientView() map[string]any {
 	view := map[string]any{}
-	for _, s := range list(f, &corev1.Secret{}) {
+	for _, s := range f.list(&corev1.Secret{}) {
 		for key, value := range s.Data {
 			view[kit.Name(s)+" "+key] = cephx.Version(&corev1.Secret{Data: map[string][]byte{key: value}})
 		}
 	}
 
-	for _, s := range list(f, &corev1.Service{}) {
+	for _, s := range f.list(&corev1.Service{}) {
 		view[kit.Name(s)] = []any{s.UID, s.Spec.ClusterIP, s.Spec.Ports}
 	}
 
-	for _, cm := range list(f, &corev1.ConfigMap{}) {
+	for _, cm := range f.list(&corev1.ConfigMap{}) {
 		if strings.HasPrefix(cm.Name, "rook-ceph-nfs-") {
 			continue // adoption rewrites it
 		}
@@ -359,11 +359,11 @@ func (f *fixture) clientView() map[string]any {
 		}
 	}
 
-	for _, c := range list(f, &csiv1.CephConnection{}) {
+	for _, c := range f.list(&csiv1.CephConnection{}) {
 		view[kit.Name(c)] = slices.Sorted(slices.Values(c.Spec.Monitors))
 	}
 
-	for _, p := range list(f, &csiv1.ClientProfile{}) {
+	for _, p := range f.list(&csiv1.ClientProfile{}) {
 		if rbd := p.Spec.Rbd; rbd != nil && rbd.CephCsiSecrets != nil {
 			rbd.CephCsiSecrets.NodePublishSecret = corev1.SecretReference{} // adoption adds it
 		}
@@ -377,8 +377,8 @@ func (f *fixture) clientView() map[string]any {
 		view[kit.Name(&d)] = []any{d.UID, d.Spec}
 	}
 
-	daemons := list(f, &appsv1.Deployment{})
-	for _, b := range list(f, &policyv1.PodDisruptionBudget{}) { // their selectors change, but not what they protect
+	daemons := f.list(&appsv1.Deployment{})
+	for _, b := range f.list(&policyv1.PodDisruptionBudget{}) { // their selectors change, but not what they protect
 		protected := []any{b.Spec.MinAvailable, b.Spec.MaxUnavailable}
 		for _, d := range daemons {
 			if must(metav1.LabelSelectorAsSelector(b.Spec.Selector)).Matches(labels.Set(d.Spec.Template.Labels)) {
@@ -394,7 +394,7 @@ func (f *fixture) clientView() map[string]any {
 func (f *fixture) expectReady() {
 	f.T.Helper()
 	for _, kind := range append(child.Kinds(), cluster(), &cephv1.CephCOSIDriver{}, &bucketv1alpha1.ObjectBucketClaim{}) {
-		for _, obj := range list(f, kind) {
+		for _, obj := range f.list(kind) {
 			status, _ := must(runtime.DefaultUnstructuredConverter.ToUnstructured(obj))["status"].(map[string]any)
 			conditions, _ := status["conditions"].([]any)
 			readyPhase := status["phase"] == "Ready" || status["phase"] == "Bound"

@@ -167,7 +167,7 @@ func followGuide(t *testing.T, bin, method, install string) {
 		sh(`chart="$ROOT/test/migrate/testdata/rook-cluster"; helm -n rook-ceph install rook-ceph-cluster "$chart" -f "$chart/values.yaml"`)
 	}
 	f.Everything("sdb")
-	rookPod := get(f, daemon("operator")).Spec.Template
+	rookPod := f.get(daemon("operator")).Spec.Template
 	rookSettings := f.settings()
 	workloads := f.workloads()
 
@@ -197,7 +197,7 @@ func followGuide(t *testing.T, bin, method, install string) {
 		sh(line)
 	}
 
-	own := get(f, daemon("operator"))
+	own := f.get(daemon("operator"))
 	c := own.Spec.Template.Spec.Containers[0]
 	f.equal("the operator", "1 example.com:5000/castellan:v0.1.0 [castellan] operator", fmt.Sprintf("%d %s %v %s", own.Status.ReadyReplicas, c.Image, c.Command, c.Args[0]))
 	f.equal("former operators", 0, running())
@@ -220,7 +220,7 @@ func followGuide(t *testing.T, bin, method, install string) {
 	}
 
 	// prepare-rollback refuses while Rook would change the Ceph image, or while a deleted PVC would be lost.
-	image := get(f, cluster()).Spec.CephVersion.Image
+	image := f.get(cluster()).Spec.CephVersion.Image
 	f.patch(cluster(), `spec: {cephVersion: {image: "ceph:held"}}`)
 	sh("(! hack/prepare-rollback rook-ceph 2>&1) | grep 'Rook would change it to ceph:held'")
 	f.patch(cluster(), fmt.Sprintf("spec: {cephVersion: {image: %q}}", image))
@@ -232,18 +232,18 @@ func followGuide(t *testing.T, bin, method, install string) {
 	// Go back to Rook, which must find everything as it left it.
 	f.patch(adoptedDriver(), "spec: {imageSet: {name: rook-csi-images-"+rbdDriver+"}}")
 	sh(back...)
-	f.equal("the Driver has the image set of the adoption", false, get(f, adoptedDriver()).Spec.ImageSet != nil)
+	f.equal("the Driver has the image set of the adoption", false, f.get(adoptedDriver()).Spec.ImageSet != nil)
 	f.equal("former operators", 2, running())
-	f.equal("Rook's pod", rookPod, get(f, daemon("operator")).Spec.Template)
+	f.equal("Rook's pod", rookPod, f.get(daemon("operator")).Spec.Template)
 	f.equal("settings", rookSettings, f.settings())
 	f.equal("restarted", restarts, f.restarted(workloads))
 	for _, kind := range []kit.Object{&csiv1.Driver{}, &cephv1.CephObjectRealm{}, &cephv1.CephObjectZoneGroup{}, &cephv1.CephBucketNotification{}} {
-		f.equal("finalizers of "+kit.KindOf(kind), 0, len(list(f, kind)[0].GetFinalizers()))
+		f.equal("finalizers of "+kit.KindOf(kind), 0, len(f.list(kind)[0].GetFinalizers()))
 	}
 
 	sh("kubectl -n rook-ceph get pvc kept -o yaml | (! grep -E 'disaster-protection|castellan')")
 	f.expectRookCanRead()
-	for _, d := range list(f, &appsv1.Deployment{}) {
+	for _, d := range f.list(&appsv1.Deployment{}) {
 		f.equal("a later check takes "+d.Name+" for Rook's", true, rollout.Foreign(d))
 	}
 
@@ -253,10 +253,10 @@ func followGuide(t *testing.T, bin, method, install string) {
 // settings returns the effective settings of whichever operator is installed.
 func (f *fixture) settings() settings.Settings {
 	env := map[string]string{"ROOK_CURRENT_NAMESPACE_ONLY": "false"}
-	for _, e := range get(f, daemon("operator")).Spec.Template.Spec.Containers[0].Env {
+	for _, e := range f.get(daemon("operator")).Spec.Template.Spec.Containers[0].Env {
 		env[e.Name] = e.Value
 	}
 
-	parsed, _ := settings.Parse(settings.Merge(get(f, configMap(settings.ConfigMap)).Data, env))
+	parsed, _ := settings.Parse(settings.Merge(f.get(configMap(settings.ConfigMap)).Data, env))
 	return parsed
 }

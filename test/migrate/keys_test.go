@@ -44,13 +44,13 @@ func TestRotateAdoptedKeys(t *testing.T) {
 		f.equal(e.Name+" keeps its key", kept, e.Key.Reveal() == f.ceph.Key(e.Name))
 	}
 
-	condition := cephv1.FindCondition(get(f, cluster()).Status.Conditions, "CephxKeysRotated")
+	condition := cephv1.FindCondition(f.get(cluster()).Status.Conditions, "CephxKeysRotated")
 	f.equal(condition.Message, corev1.ConditionTrue, condition.Status)
-	f.equal("generation on osd.1", uint32(3), osdspec.KeyGeneration(get(f, daemon("osd-1"))))
+	f.equal("generation on osd.1", uint32(3), osdspec.KeyGeneration(f.get(daemon("osd-1"))))
 	for _, kind := range []client.Object{
 		&cephv1.CephFilesystem{}, &cephv1.CephObjectStore{}, &cephv1.CephNFS{}, &cephv1.CephNVMeOFGateway{}, &cephv1.CephRBDMirror{}, &cephv1.CephFilesystemMirror{},
 	} {
-		for _, obj := range list(f, kind) {
+		for _, obj := range f.list(kind) {
 			f.equal(kit.Name(obj)+" has generation 3", true, strings.Contains(string(must(json.Marshal(obj))), `"keyGeneration":3`))
 		}
 	}

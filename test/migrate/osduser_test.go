@@ -29,7 +29,7 @@ func TestOSDWithRejectedKeyStartsAgain(t *testing.T) {
 		before := f.workloads()
 		f.Sim.Break("osd."+c.id, true)
 		must(f.Sim.Step(t.Context()))
-		for _, pod := range list(f, &corev1.Pod{}) {
+		for _, pod := range f.list(&corev1.Pod{}) {
 			if pod.Labels[names.OSDIDLabel] == c.id {
 				f.patch(pod, `status: {containerStatuses: [{name: osd, restartCount: 3, state: {waiting: {reason: CrashLoopBackOff}},
   lastState: {terminated: {exitCode: 1, message: "`+c.log+`"}}}]}`)
@@ -40,7 +40,7 @@ func TestOSDWithRejectedKeyStartsAgain(t *testing.T) {
 
 		// The OSD can start again.
 		f.Sim.Break("osd."+c.id, false)
-		for _, pod := range list(f, &corev1.Pod{}) {
+		for _, pod := range f.list(&corev1.Pod{}) {
 			if pod.Labels[names.OSDIDLabel] == c.id {
 				f.patch(pod, `status: {containerStatuses: null}`)
 			}
@@ -49,7 +49,7 @@ func TestOSDWithRejectedKeyStartsAgain(t *testing.T) {
 
 		if c.restarted != "" {
 			user := must(auth.New(f.ceph).Get(t.Context(), "osd."+c.id))
-			secret := get(f, &corev1.Secret{ObjectMeta: meta(get(f, daemon(c.restarted)).Annotations[names.KeyringAnnotation])})
+			secret := f.get(&corev1.Secret{ObjectMeta: meta(f.get(daemon(c.restarted)).Annotations[names.KeyringAnnotation])})
 			f.equal("the pod has Ceph's key", true, strings.Contains(string(secret.Data["keyring"]), user.Key.Reveal()))
 			f.equal("caps", caps, user.Caps)
 		}

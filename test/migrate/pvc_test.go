@@ -36,14 +36,14 @@ func TestAdoptOSDsOnPVCs(t *testing.T) {
 	f.PVCOSD(2, nil)
 	f.adopt()
 
-	pvcs := list(f, &corev1.PersistentVolumeClaim{})
+	pvcs := f.list(&corev1.PersistentVolumeClaim{})
 	f.equal("PVCs", 4, len(pvcs))
 	for _, pvc := range pvcs {
 		f.equal("owners of "+pvc.Name, 0, len(pvc.OwnerReferences))
 		f.equal("finalizers of "+pvc.Name, []string{"ceph.rook.io/disaster-protection"}, pvc.Finalizers)
 	}
 
-	for _, job := range list(f, &batchv1.Job{}) {
+	for _, job := range f.list(&batchv1.Job{}) {
 		f.equal("PVC held by "+job.Name, "", job.Labels[names.PVCLabel])
 	}
 
@@ -67,14 +67,14 @@ func TestAdoptOSDsOnPVCs(t *testing.T) {
 		f.reconcile()
 		f.equal("restarted", "", f.restarted(before))
 		for _, pvc := range pvcs {
-			f.equal("finalizers of "+pvc.Name, 1, len(get(f, pvc).Finalizers))
+			f.equal("finalizers of "+pvc.Name, 1, len(f.get(pvc).Finalizers))
 		}
 
 		// A count that is lowered under Castellan does remove an OSD.
 		for _, count := range []int{2, 1} {
 			f.patch(cluster(), deviceSets(count))
 			f.reconcile()
-			f.equal("PVCs", 2*count, len(list(f, &corev1.PersistentVolumeClaim{})))
+			f.equal("PVCs", 2*count, len(f.list(&corev1.PersistentVolumeClaim{})))
 		}
 	})
 }
@@ -86,7 +86,7 @@ func TestAdoptPVCsWithoutDeployment(t *testing.T) {
 	f.check(f.Client.Delete(t.Context(), f.PVCOSD(0, nil)))
 	f.reconcile()
 	f.expectReady()
-	f.equal("PVC", "set-data-0x7k2p", get(f, daemon("osd-3")).Labels[names.PVCLabel])
+	f.equal("PVC", "set-data-0x7k2p", f.get(daemon("osd-3")).Labels[names.PVCLabel])
 	f.expectCastellanPods("rook-ceph-osd-3", `"db":"set-metadata-0x7k2p"`)
 }
 
@@ -106,7 +106,7 @@ func TestAdoptEncryptedOSDsOnPVCs(t *testing.T) {
 	f.expectReady()
 	f.equal("restarted", "mgr-a mgr-b osd-4", f.restarted(before))
 	f.expectCastellanPods("rook-ceph-osd-4", "set-metadata-1x7k2p-db-dmcrypt")
-	key := get(f, &corev1.Secret{Namespace: ns, Name: "rook-ceph-osd-encryption-key-set-data-0x7k2p"})
+	key := f.get(&corev1.Secret{Namespace: ns, Name: "rook-ceph-osd-encryption-key-set-data-0x7k2p"})
 	f.equal("key, owners, finalizers", "key 0 1", fmt.Sprintf("%s %d %d", key.Data["dmcrypt-key"], len(key.OwnerReferences), len(key.Finalizers)))
 }
 
@@ -129,9 +129,9 @@ func TestLVMModeOSDOnPVCsIsLeftRunning(t *testing.T) {
 	f := withDeviceSet(t, 1)
 	d := f.PVCOSD(0, lvmMode)
 	f.reconcile()
-	f.equal("Deployment", d.Spec, get(f, daemon("osd-3")).Spec)
-	f.equal("PVCs", 2, len(list(f, &corev1.PersistentVolumeClaim{})))
-	if got := fmt.Sprint(get(f, cluster()).Status.Components); !strings.Contains(got, "rook-ceph-osd-3 does not describe an OSD in raw mode") {
+	f.equal("Deployment", d.Spec, f.get(daemon("osd-3")).Spec)
+	f.equal("PVCs", 2, len(f.list(&corev1.PersistentVolumeClaim{})))
+	if got := fmt.Sprint(f.get(cluster()).Status.Components); !strings.Contains(got, "rook-ceph-osd-3 does not describe an OSD in raw mode") {
 		t.Errorf("the components are %s, want them to name the OSD that is not in raw mode", got)
 	}
 }

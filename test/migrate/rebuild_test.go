@@ -148,8 +148,8 @@ func (term terminal) useChartAccounts() {
 func (term terminal) installDriversRelease() {
 	const format = "---\n{apiVersion: csi.ceph.io/v1, kind: %s, metadata: {name: %s}, spec: %s}\n"
 	asJSON := func(spec any) []byte { return must(yaml.YAMLToJSON(must(yaml.Marshal(spec)))) }
-	manifest := fmt.Sprintf(format, "Driver", rbdDriver, asJSON(list(term.fixture, &csiv1.Driver{})[0].Spec)) +
-		fmt.Sprintf(format, "OperatorConfig", csiv1.OperatorConfigDefaultName, asJSON(list(term.fixture, &csiv1.OperatorConfig{})[0].Spec)) +
+	manifest := fmt.Sprintf(format, "Driver", rbdDriver, asJSON(term.fixture.list(&csiv1.Driver{})[0].Spec)) +
+		fmt.Sprintf(format, "OperatorConfig", csiv1.OperatorConfigDefaultName, asJSON(term.fixture.list(&csiv1.OperatorConfig{})[0].Spec)) +
 		fmt.Sprintf(format, "CephConnection", "east", `{monitors: ["192.0.2.1:3300"]}`)
 
 	term.sh("mkdir -p drivers/templates")
@@ -199,7 +199,7 @@ func (term terminal) finish() {
 	term.reconcile()
 	term.expectText("the check after the last steps", string(term.sh("kubectl castellan migrate check")), "The migration is finished")
 	if !term.Before(20) {
-		get(term.fixture, &csiv1.CephConnection{ObjectMeta: meta("east")})
+		term.fixture.get(&csiv1.CephConnection{ObjectMeta: meta("east")})
 	}
 
 	if !term.Before(18) && term.Before(20) {
@@ -208,7 +208,7 @@ func (term terminal) finish() {
 		// The deletion waits for the operator, which this test runs only between commands.
 		term.sh("kubectl castellan migrate check | grep -o 'kubectl -n rook-ceph delete operatorconfigs[^`]*' | sed 's/$/ --wait=false/' | bash")
 		term.reconcile()
-		term.equal("the OperatorConfigs that are left", 0, len(list(term.fixture, &csiv1.OperatorConfig{})))
+		term.equal("the OperatorConfigs that are left", 0, len(term.fixture.list(&csiv1.OperatorConfig{})))
 		term.equal("restarted without Rook's OperatorConfig", "", term.restarted(before))
 	}
 }
@@ -224,10 +224,10 @@ func (f *fixture) csiImages() map[string]string {
 		}
 	}
 
-	for _, d := range list(f, &appsv1.Deployment{}) {
+	for _, d := range f.list(&appsv1.Deployment{}) {
 		add(d.Name, d.Spec.Template.Spec)
 	}
-	for _, d := range list(f, &appsv1.DaemonSet{}) {
+	for _, d := range f.list(&appsv1.DaemonSet{}) {
 		add(d.Name, d.Spec.Template.Spec)
 	}
 	return images
@@ -236,18 +236,18 @@ func (f *fixture) csiImages() map[string]string {
 // csiView returns the specs of the Drivers, of every object that belongs to them, and of the connections that no CephCluster creates.
 func (f *fixture) csiView() map[string]any {
 	view := map[string]any{}
-	for _, d := range list(f, &csiv1.Driver{}) {
+	for _, d := range f.list(&csiv1.Driver{}) {
 		view[kit.Name(d)] = d.Spec
-		view[d.Name+" controller"] = get(f, &appsv1.Deployment{ObjectMeta: meta(d.Name + "-ctrlplugin")}).Spec
-		view[d.Name+" node plugin"] = get(f, &appsv1.DaemonSet{ObjectMeta: meta(d.Name + "-nodeplugin")}).Spec
-		view[d.Name+" CSIDriver"] = get(f, &storagev1.CSIDriver{Name: d.Name}).Spec
+		view[d.Name+" controller"] = f.get(&appsv1.Deployment{ObjectMeta: meta(d.Name + "-ctrlplugin")}).Spec
+		view[d.Name+" node plugin"] = f.get(&appsv1.DaemonSet{ObjectMeta: meta(d.Name + "-nodeplugin")}).Spec
+		view[d.Name+" CSIDriver"] = f.get(&storagev1.CSIDriver{Name: d.Name}).Spec
 
-		for _, policy := range list(f, &networkingv1.NetworkPolicy{}) {
+		for _, policy := range f.list(&networkingv1.NetworkPolicy{}) {
 			if metav1.IsControlledBy(policy, d) {
 				view[kit.Name(policy)] = policy.Spec
 			}
 		}
-		for _, service := range list(f, &corev1.Service{}) {
+		for _, service := range f.list(&corev1.Service{}) {
 			if metav1.IsControlledBy(service, d) {
 				view[kit.Name(service)] = service.Spec.Ports
 			}
@@ -266,7 +266,7 @@ func (term terminal) expectOnlyUsersPins() {
 	term.T.Helper()
 	want := layout.BuiltInImages()
 	want[layout.ImageRegistrar] = usersRegistrar
-	for key, image := range get(term.fixture, configMap(former.ChartImageSet)).Data {
+	for key, image := range term.fixture.get(configMap(former.ChartImageSet)).Data {
 		term.equal("the image "+key, want[key], image)
 	}
 

@@ -108,8 +108,8 @@ func TestAdoptReleases(t *testing.T) {
 			f.patch(daemon("osd-2"), `metadata: {annotations: {`+names.AdoptedAnnotation+`: null}}`)
 			f.reconcile()
 			f.expectCastellanPods("rook-ceph-osd-2", f.Cluster.Spec.CephVersion.Image)
-			f.equal("resources of osd.2", f.OSDResources, get(f, daemon("osd-2")).Spec.Template.Spec.Containers[0].Resources)
-			get(f, daemon("mds-myfs-b"))
+			f.equal("resources of osd.2", f.OSDResources, f.get(daemon("osd-2")).Spec.Template.Spec.Containers[0].Resources)
+			f.get(daemon("mds-myfs-b"))
 			f.expectPodsRun()
 			f.expectReady()
 		})
@@ -120,7 +120,7 @@ func TestAdoptReleases(t *testing.T) {
 // new pod that lacks anything does not become ready.
 func (f *fixture) replaceRBAC() {
 	for kind, obj := range map[string]client.Object{"ServiceAccount": &corev1.ServiceAccount{}, "Role": &rbacv1.Role{}, "RoleBinding": &rbacv1.RoleBinding{}} {
-		for _, old := range list(f, obj) {
+		for _, old := range f.list(obj) {
 			f.check(f.Client.Delete(f.T.Context(), old))
 		}
 		for doc := range strings.SplitSeq(string(must(os.ReadFile("../../deploy/common.yaml"))), "\n---\n") {
@@ -135,20 +135,20 @@ func (f *fixture) replaceRBAC() {
 
 func (f *fixture) expectPodsRun() {
 	f.T.Helper()
-	for _, d := range list(f, &appsv1.Deployment{}) {
+	for _, d := range f.list(&appsv1.Deployment{}) {
 		if lacks := f.Lacks(&d.Spec.Template.Spec); lacks != "" || !kube.RolledOut(d) {
 			f.T.Fatalf("%s has %d ready pods and lacks %q, want it to run and be able to start", d.Name, d.Status.ReadyReplicas, lacks)
 		}
 	}
 
-	for _, d := range list(f, &appsv1.DaemonSet{}) {
+	for _, d := range f.list(&appsv1.DaemonSet{}) {
 		f.equal("what "+d.Name+" lacks", "", f.Lacks(&d.Spec.Template.Spec))
 	}
 }
 
 // restartPods replaces all pods at once, without an operator.
 func (f *fixture) restartPods() {
-	for _, pod := range list(f, &corev1.Pod{}) {
+	for _, pod := range f.list(&corev1.Pod{}) {
 		f.check(f.Client.Delete(f.T.Context(), pod))
 	}
 
@@ -166,7 +166,7 @@ func (f *fixture) reconcileUntil(what string, done func() bool) {
 		f.reconcile()
 	}
 
-	f.T.Fatalf("want %s; the cluster's status is:\n%s", what, must(yaml.Marshal(get(f, cluster()).Status)))
+	f.T.Fatalf("want %s; the cluster's status is:\n%s", what, must(yaml.Marshal(f.get(cluster()).Status)))
 }
 
 // drain evicts the daemons of a node as the PodDisruptionBudgets allow, and then uncordons it.
@@ -176,7 +176,7 @@ func (f *fixture) drain(name string) {
 	f.patch(node, `spec: {unschedulable: true}`)
 	f.reconcileUntil(name+" to be drained", func() bool {
 		must(f.Sim.Evict(f.T.Context(), name))
-		return !slices.ContainsFunc(list(f, &corev1.Pod{}), func(p *corev1.Pod) bool {
+		return !slices.ContainsFunc(f.list(&corev1.Pod{}), func(p *corev1.Pod) bool {
 			return p.Spec.NodeName == name && p.Labels["ceph_daemon_type"] != ""
 		})
 	})
@@ -192,7 +192,7 @@ func (f *fixture) replaceOSD() {
 	node, disk := f.Sim.DiskOfOSD(uuid())
 	f.patch(daemon("osd-0"), `metadata: {annotations: {osd.rook.io/replace: yes-really-replace-osd-0}}`)
 	f.reconcileUntil("osd.0 to be ready for the swap", func() bool {
-		return get(f, daemon("osd-0")).Annotations["osd.rook.io/replace-ready-for-swap"] != ""
+		return f.get(daemon("osd-0")).Annotations["osd.rook.io/replace-ready-for-swap"] != ""
 	})
 	f.Sim.Pull(node, disk.Name)
 	blank := f.Sim.AddDisk(node, disk.Name)
@@ -212,7 +212,7 @@ func TestMgrsAreReplacedStandbyFirst(t *testing.T) {
 		f.replaceRBAC()
 		if interrupted {
 			f.restartPods()
-			f.equal("ready pods of mgr a", int32(0), get(f, daemon("mgr-a")).Status.ReadyReplicas)
+			f.equal("ready pods of mgr a", int32(0), f.get(daemon("mgr-a")).Status.ReadyReplicas)
 		}
 		f.equal("active mgr", "a", must(mgr.New(f.ceph).Stat(t.Context())).Active)
 		f.adopt()
@@ -244,7 +244,7 @@ func TestCheckReleases(t *testing.T) {
 
 	// label sets a label on the Deployments whose names begin with "rook-ceph-" and prefix.
 	label := func(prefix, label string) {
-		for _, d := range list(f, &appsv1.Deployment{}) {
+		for _, d := range f.list(&appsv1.Deployment{}) {
 			if strings.HasPrefix(d.Name, "rook-ceph-"+prefix) {
 				f.patch(d, `metadata: {labels: {`+label+`}}`)
 			}

@@ -99,7 +99,7 @@ func TestAdoptionDeletesVersionJobs(t *testing.T) {
 
 	f.adopt()
 	var left []string
-	for _, j := range list(f, &batchv1.Job{}) {
+	for _, j := range f.list(&batchv1.Job{}) {
 		if !strings.HasPrefix(j.Name, "rook-ceph-osd-") {
 			left = append(left, j.Name)
 		}

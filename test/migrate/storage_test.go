@@ -110,12 +110,12 @@ func TestCorrectedOSDLabelsRestartNothing(t *testing.T) {
 	before := f.workloads()
 	f.reconcile()
 	f.equal("restarted by adoption", "mgr-a mgr-b", f.restarted(before))
-	labels := get(f, daemon("osd-0")).Labels
+	labels := f.get(daemon("osd-0")).Labels
 	f.equal("labels", "ssd false", labels["device-class"]+" "+labels["encrypted"])
 
 	f.patch(cluster(), "spec: {storage: {allowDeviceClassUpdate: true, config: {deviceClass: ssd}}}")
 	f.reconcile()
-	f.equal("memory of the requested class", "8Gi", get(f, daemon("osd-0")).Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String())
+	f.equal("memory of the requested class", "8Gi", f.get(daemon("osd-0")).Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String())
 }
 
 // node4 has the same name for its region and its zone, which CRUSH cannot hold. It gets no OSD until a label is corrected.
@@ -132,11 +132,11 @@ func TestTopologyIsRefusedBeforeADiskIsWritten(t *testing.T) {
 	f.patch(cluster(), "metadata: {annotations: {"+names.RescanAnnotation+": again}}")
 	f.reconcile()
 	f.equal("OSD on the refused node", "", f.Sim.OSDsByDisk()["node4/sdb"])
-	if c := statustest.Find(get(f, cluster()), names.ComponentProvisioning); !strings.Contains(c.Message, corev1.LabelTopologyRegion) {
+	if c := statustest.Find(f.get(cluster()), names.ComponentProvisioning); !strings.Contains(c.Message, corev1.LabelTopologyRegion) {
 		t.Errorf("status.components.provisioning says %q, want it to name the label", c.Message)
 	}
 
 	f.patch(nodeNamed("node4"), "metadata: {labels: {"+corev1.LabelTopologyZone+": node4}}")
 	f.reconcile()
-	f.equal("location", "root=default host=node4 region=same", get(f, daemon("osd-3")).Annotations[names.CrushLocationAnnotation])
+	f.equal("location", "root=default host=node4 region=same", f.get(daemon("osd-3")).Annotations[names.CrushLocationAnnotation])
 }

@@ -25,7 +25,7 @@ func TestWipeVolumesOfOtherClusters(t *testing.T) {
 	// The prepare Job is held until the old OSD is on the volume.
 	hold(true)
 	f.reconcile()
-	claim := list(f, &corev1.PersistentVolumeClaim{})[0].Name
+	claim := f.list(&corev1.PersistentVolumeClaim{})[0].Name
 	volume := f.Sim.Volume(claim)
 	volume.OSD = &device.OSD{UUID: "old", FSID: "previous", Role: device.RoleBlock}
 	hold(false)
@@ -51,7 +51,7 @@ func TestWipeVolumesOfOtherClusters(t *testing.T) {
 
 	// The refusal lasts until the user deletes the Job.
 	volume.Mounts = nil
-	job := get(f, &batchv1.Job{ObjectMeta: meta(osdspec.JobName(claim))})
+	job := f.get(&batchv1.Job{ObjectMeta: meta(osdspec.JobName(claim))})
 	f.now = job.Status.Conditions[0].LastTransitionTime.Add(time.Hour)
 	expect("an hour after the refusal", "previous")
 

@@ -34,7 +34,7 @@ func TestRestoreResumes(t *testing.T) {
 			return lost.world
 		}, func(w *world) (plugin.Outcome, error) { return lost.restore(w) }, func(w *world) {
 			lost.checkHarmless()
-			if get[cephv1.CephCluster](w, "c") == nil || w.repairing() || lost.claimsAreHeld() {
+			if w.get[cephv1.CephCluster]("c") == nil || w.repairing() || lost.claimsAreHeld() {
 				w.succeeds(lost.restore)
 			}
 
@@ -53,14 +53,14 @@ func TestRestoreResumes(t *testing.T) {
 			}
 
 			// The mon has its node's new address, and the CRUSH host its new name.
-			w.contains(get[corev1.ConfigMap](w, endpoints.ConfigMap).Data, "data:"+mon+"="+address+":6789 ", "joinedMons:"+mon+" ")
+			w.contains(w.get[corev1.ConfigMap](endpoints.ConfigMap).Data, "data:"+mon+"="+address+":6789 ", "joinedMons:"+mon+" ")
 			w.contains(w.rebuilt.Addrs, address)
 			w.contains(w.changes, `"dstname":"new0"`, `"srcname":"old0"`)
 
 			// The CephCluster has no annotations left and names the new node. The statuses and the owner reference are restored.
-			c, pool := get[cephv1.CephCluster](w, "c"), get[cephv1.CephBlockPool](w, "pool")
+			c, pool := w.get[cephv1.CephCluster]("c"), w.get[cephv1.CephBlockPool]("pool")
 			w.contains(fmt.Sprint(c.Annotations, c.Spec.Storage.Nodes[0].Name, " ", c.Status.CephStatus.FSID, " ", pool.Status.PoolID), "map[]new0 "+w.id.FSID+" 3")
-			if owners := get[corev1.Secret](w, "owned").OwnerReferences; len(owners) != 1 || owners[0].UID != pool.UID {
+			if owners := w.get[corev1.Secret]("owned").OwnerReferences; len(owners) != 1 || owners[0].UID != pool.UID {
 				t.Errorf("the Secret's owners are %v, want only the restored pool", owners)
 			}
 		})
@@ -71,7 +71,7 @@ func TestRestoreGivesAPendingPVCItsVolume(t *testing.T) {
 	lost := withoutKubernetes(t)
 	lost.add(&corev1.PersistentVolumeClaim{ObjectMeta: named("data")})
 	lost.succeeds(lost.restore)
-	lost.contains(get[corev1.PersistentVolumeClaim](lost.world, "data").Spec.VolumeName, "old")
+	lost.contains(lost.world.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName, "old")
 }
 
 // A GitOps tool has applied the CephCluster. The operator has started no cluster for it, because of the stores on the nodes.
@@ -102,7 +102,7 @@ func TestRestoreFromAMonOnAPVC(t *testing.T) {
 
 	lost.found["rook-ceph-mon-b"] = &wire.Survey{Stores: stores}
 	lost.succeeds(lost.restore)
-	lost.contains(get[appsv1.Deployment](lost.world, "rook-ceph-mon-b").Spec.Template.String(), "ClaimName:rook-ceph-mon-b")
+	lost.contains(lost.world.get[appsv1.Deployment]("rook-ceph-mon-b").Spec.Template.String(), "ClaimName:rook-ceph-mon-b")
 }
 
 func TestRestoreSparesAClusterThatAppearsDuringThePrompt(t *testing.T) {

@@ -62,22 +62,22 @@ func withoutBackup(t *testing.T) *lostCluster {
 }
 
 func (lost *lostCluster) cluster() *cephv1.CephCluster {
-	return get[cephv1.CephCluster](lost.world, "c")
+	return lost.world.get[cephv1.CephCluster]("c")
 }
 
 func (lost *lostCluster) volumeOfData() string {
-	return get[corev1.PersistentVolumeClaim](lost.world, "data").Spec.VolumeName
+	return lost.world.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName
 }
 
 // claimsAreHeld reports whether the operator keeps the CSI drivers and the bucket claims waiting.
 func (lost *lostCluster) claimsAreHeld() bool {
-	return identity.RestoreOf(get[corev1.Secret](lost.world, identity.Secret).Annotations).Volumes
+	return identity.RestoreOf(lost.world.get[corev1.Secret](identity.Secret).Annotations).Volumes
 }
 
 // checkNothingEmpty fails if the operator would now start mons that have no store, or the PVC could get a new volume.
 func (lost *lostCluster) checkNothingEmpty() {
 	lost.t.Helper()
-	secret := get[corev1.Secret](lost.world, identity.Secret)
+	secret := lost.world.get[corev1.Secret](identity.Secret)
 	if secret == nil || string(secret.Data["fsid"]) != lost.id.FSID {
 		return // the operator waits for the user, or runs the second cluster
 	}
@@ -94,7 +94,7 @@ func (lost *lostCluster) checkNothingEmpty() {
 // has taken over, and the PVC data has its old volume.
 func (lost *lostCluster) checkRestored() {
 	lost.t.Helper()
-	id, err := identity.Parse(get[corev1.Secret](lost.world, identity.Secret).Data)
+	id, err := identity.Parse(lost.world.get[corev1.Secret](identity.Secret).Data)
 	if err != nil || id.FSID != lost.id.FSID || !id.Key.Equal(lost.id.Key) || !id.Mon.Equal(lost.id.Mon) {
 		lost.t.Errorf("want the identity of the stores, got fsid %s: %v", id.FSID, err)
 	}
@@ -172,8 +172,8 @@ func interruptRestoreFromDisks(t *testing.T, replacesSecondCluster bool) {
 			return
 		}
 
-		w.contains(get[corev1.ConfigMap](w, endpoints.ConfigMap).Data, "maxMonId:3") // the ID of mon d is not used again
-		if get[corev1.Secret](w, "rook-csi-rbd-node") != nil || get[corev1.Secret](w, "of-the-user") == nil || lost.cluster().Status.CephStatus != nil {
+		w.contains(w.get[corev1.ConfigMap](endpoints.ConfigMap).Data, "maxMonId:3") // the ID of mon d is not used again
+		if w.get[corev1.Secret]("rook-csi-rbd-node") != nil || w.get[corev1.Secret]("of-the-user") == nil || lost.cluster().Status.CephStatus != nil {
 			t.Error("want the second cluster's keys and status to be gone, and the user's Secret to stay")
 		}
 	})
@@ -195,7 +195,7 @@ func TestAbortedRestoreFromDisksStartsOver(t *testing.T) {
 			}, func(w *world) (plugin.Outcome, error) { return lost.abort(w) }, func(w *world) {
 				w.succeeds(lost.abort)
 				w.contains(lost.deployments(), "!mon", "!osd")
-				if get[corev1.Secret](w, identity.Secret) != nil || w.repairing() {
+				if w.get[corev1.Secret](identity.Secret) != nil || w.repairing() {
 					t.Errorf("want a CephCluster that waits as before, got the annotations %v", lost.cluster().Annotations)
 				}
 			})
@@ -352,7 +352,7 @@ func TestRebuildFromDisksWaitsForTheCephFilesystem(t *testing.T) {
 	lost.options.Confirm = monrepair.ConfirmRebuild
 	lost.answers["osd pool ls"] = `[{"pool_id":4,"pool_name":"m","application_metadata":{"cephfs":{"metadata":"f"}}}]`
 	lost.stopAt("commit")
-	lost.id, _ = identity.Parse(get[corev1.Secret](lost.world, identity.Secret).Data) // the rebuilt store has these keys
+	lost.id, _ = identity.Parse(lost.world.get[corev1.Secret](identity.Secret).Data) // the rebuilt store has these keys
 	lost.stopAt("filesystems")
 
 	lost.plugin.Timeout = 50 * time.Millisecond
@@ -414,7 +414,7 @@ func TestRestoreFromDisksSparesAClusterThatStartsDuringThePrompt(t *testing.T) {
 func TestRestoreFromDisksStartsOverWithoutAnIdentity(t *testing.T) {
 	lost := withoutBackup(t)
 	lost.succeeds(lost.restore)
-	secret := get[corev1.Secret](lost.world, identity.Secret)
+	secret := lost.world.get[corev1.Secret](identity.Secret)
 	lost.patch(secret, `{"metadata":{"finalizers":null}}`)
 	lost.must(lost.Client.Delete(t.Context(), secret))
 

@@ -15,8 +15,8 @@ import (
 func TestMaintenanceWaitsForARestartingMon(t *testing.T) {
 	w := newWorld(t)
 	w.quorum = true
-	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-a"), `{"metadata":{"annotations":{"castellan.ceph.io/rollout-stopped-at":"2026-01-01T00:00:00Z"}}}`)
-	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-b"), `{"status":{"readyReplicas":1}}`)
+	w.patch(w.get[appsv1.Deployment]("rook-ceph-mon-a"), `{"metadata":{"annotations":{"castellan.ceph.io/rollout-stopped-at":"2026-01-01T00:00:00Z"}}}`)
+	w.patch(w.get[appsv1.Deployment]("rook-ceph-mon-b"), `{"status":{"readyReplicas":1}}`)
 	if done, err := maintain("mon.b", unconfirmed)(w); err == nil {
 		t.Errorf("got %q, want a request for confirmation while mon a is being restarted and has no ready pod", done.Message)
 	}
@@ -25,7 +25,7 @@ func TestMaintenanceWaitsForARestartingMon(t *testing.T) {
 // ready gives daemons a ready pod.
 func (w *world) ready(names ...string) {
 	for _, name := range names {
-		d := get[appsv1.Deployment](w, "rook-ceph-"+name)
+		d := w.get[appsv1.Deployment]("rook-ceph-" + name)
 		w.patch(d, fmt.Sprintf(`{"status":{"readyReplicas":1,"observedGeneration":%d}}`, d.Generation))
 	}
 }
@@ -40,6 +40,6 @@ func TestMaintenanceTakesTheBudget(t *testing.T) {
 	w.refuses("Ceph still counts on mon.a", maintain("mon.b", unconfirmed))
 	w.ready("mon-a")
 	w.succeeds(maintain("mon.b", unconfirmed))
-	w.contains(get[corev1.ConfigMap](w, budget.Ledger), "the maintenance of mon.b")
+	w.contains(w.get[corev1.ConfigMap](budget.Ledger), "the maintenance of mon.b")
 	w.refuses("mon.b (stopped by the maintenance of mon.b)", maintain("mon.a", unconfirmed))
 }

@@ -32,7 +32,7 @@ func rotatedSinceBackup(t *testing.T) *world {
 	w.quorum = true
 	w.answers["store of a"] = adminEntry(w.id.Key)
 	for name, ready := range map[string]string{"rook-ceph-osd-0-x": "true", "rook-ceph-osd-1-x": "false"} {
-		w.patch(get[corev1.Pod](w, name), `{"status":{"containerStatuses":[{"name":"osd","ready":`+ready+`}]}}`)
+		w.patch(w.get[corev1.Pod](name), `{"status":{"containerStatuses":[{"name":"osd","ready":`+ready+`}]}}`)
 	}
 
 	// Of ten keys that were created an hour apart, the last but one is the valid one.
@@ -50,11 +50,11 @@ func rotatedSinceBackup(t *testing.T) *world {
 func TestRecoverKeys(t *testing.T) {
 	interrupted(t, rotatedSinceBackup, recoverKeys, func(w *world) {
 		w.succeeds(recoverKeys)
-		id, err := identity.Parse(get[corev1.Secret](w, identity.Secret).Data)
+		id, err := identity.Parse(w.get[corev1.Secret](identity.Secret).Data)
 		if err != nil || id.FSID != w.id.FSID || !id.Key.Equal(w.id.Key) || !id.Mon.Equal(w.id.Mon) {
 			t.Errorf("the Secret does not have Ceph's keys: %v", err)
 		}
-		if get[corev1.ConfigMap](w, cephx.RotationRecord.Name()) == nil {
+		if w.get[corev1.ConfigMap](cephx.RotationRecord.Name()) == nil {
 			t.Error("the operator would not repair the Secrets that it writes only once")
 		}
 		w.contains(w.changes, "ceph osd down 1", "! 0") // only the stopped OSD is marked down

@@ -41,7 +41,7 @@ func rebuildFromBackup(w *world) (plugin.Outcome, error) {
 // encrypted has an OSD whose pod would ask the mons for its key.
 func encrypted(t *testing.T) *world {
 	w := withoutQuorum(t)
-	w.patch(get[appsv1.Deployment](w, "rook-ceph-osd-0"),
+	w.patch(w.get[appsv1.Deployment]("rook-ceph-osd-0"),
 		`{"metadata":{"labels":{"encrypted":"true"}},"spec":{"template":{"spec":{"initContainers":[{"name":"activate"}]}}}}`)
 	w.answers["auth ls"] = fmt.Sprintf(`{"auth_dump":[{"entity":"client.csi","key":%q},{"entity":"client.osd-lockbox.uuid-0","key":%q}]}`,
 		w.id.Key.Reveal(), w.id.Mon.Reveal())
@@ -53,7 +53,7 @@ func TestRebuildFromABackup(t *testing.T) {
 	interrupted(t, encrypted, rebuildFromBackup, func(w *world) {
 		if w.repairing() {
 			w.refuses("began with a backup", rebuild)
-			w.contains(get[cephv1.CephCluster](w, "c").Annotations, "!luks-0", "!"+oldKey.Key.Reveal())
+			w.contains(w.get[cephv1.CephCluster]("c").Annotations, "!luks-0", "!"+oldKey.Key.Reveal())
 			w.succeeds(rebuildFromBackup)
 		}
 		w.expectDaemons(oneMon)
@@ -74,7 +74,7 @@ func TestRebuildRefusesAnUnfitBackup(t *testing.T) {
 	w.refuses("the backup is of cluster other", mons(monrepair.Options{Rebuild: true, Backup: other}))
 
 	// osd.1 is encrypted and newer than the backup, which so lacks its key.
-	w.patch(get[appsv1.Deployment](w, "rook-ceph-osd-1"), `{"metadata":{"labels":{"encrypted":"true"}}}`)
+	w.patch(w.get[appsv1.Deployment]("rook-ceph-osd-1"), `{"metadata":{"labels":{"encrypted":"true"}}}`)
 	w.refuses("the nodes of rook-ceph-osd-1 until", mons(monrepair.Options{Rebuild: true, Backup: w.backup()}))
 	w.refuses("lose-dmcrypt-keys", rebuildFromBackup)
 
@@ -101,9 +101,9 @@ func TestRepairsOfAStretchCluster(t *testing.T) {
 	const healthy, oneZoneGivenUp = 0, 1 // the values of degraded_stretch_mode
 	stretched := func(zoneOfOSD1 string, degraded int) *world {
 		w := withoutQuorum(t)
-		w.patch(get[cephv1.CephCluster](w, "c"), `{"spec":{"mon":{"stretchCluster":{"zones":[{"name":"w"},{"name":"e"},{"name":"a","arbiter":true}]}}}}`)
+		w.patch(w.get[cephv1.CephCluster]("c"), `{"spec":{"mon":{"stretchCluster":{"zones":[{"name":"w"},{"name":"e"},{"name":"a","arbiter":true}]}}}}`)
 		for id, zone := range []string{"w", zoneOfOSD1} {
-			w.patch(get[appsv1.Deployment](w, fmt.Sprint("rook-ceph-osd-", id)), `{"metadata":{"labels":{"topology-location-zone":"`+zone+`"}}}`)
+			w.patch(w.get[appsv1.Deployment](fmt.Sprint("rook-ceph-osd-", id)), `{"metadata":{"labels":{"topology-location-zone":"`+zone+`"}}}`)
 		}
 		w.answers["osdmap"] = fmt.Sprintf(`{"stretch_mode":{"stretch_mode_enabled":true,"degraded_stretch_mode":%d}}`, degraded)
 		return w
@@ -159,7 +159,7 @@ func TestRebuildRestoresTheRanksBeforeAnMDSCanStart(t *testing.T) {
 	_, err := rebuild(w)
 	w.contains(err, "has not got its 3 active and 1 stopped ranks")
 	w.contains(w.succeeds(abort), "STARTING IT WOULD DAMAGE IT")
-	if !kube.Skipped(get[cephv1.CephFilesystem](w, "f")) || slices.ContainsFunc(w.changes, func(c string) bool { return strings.Contains(c, "joinable") }) {
+	if !kube.Skipped(w.get[cephv1.CephFilesystem]("f")) || slices.ContainsFunc(w.changes, func(c string) bool { return strings.Contains(c, "joinable") }) {
 		t.Errorf("the filesystem can start: %v", w.changes)
 	}
 

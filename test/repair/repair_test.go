@@ -62,7 +62,7 @@ func withoutQuorum(t *testing.T) *world {
 		"1.00000000 layout": strings.Repeat("\x00", 18) + "\x04" + strings.Repeat("\x00", 11), // the root directory is in pool 4
 	}
 
-	c := podspec.Cluster{Namespace: ns, Owner: names.Owner(get[cephv1.CephCluster](w, "c"), cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
+	c := podspec.Cluster{Namespace: ns, Owner: names.Owner(w.get[cephv1.CephCluster]("c"), cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
 	peer := cephx.Secret(c, cephx.User{Entity: "client.peer", Secret: "peer"}, w.id.Key)
 	peer.OwnerReferences = nil
 	w.add(&cephv1.CephFilesystem{ObjectMeta: named("f")}, pv(uuid, nil), peer, cephx.Secret(c, cephx.User{Entity: "client.csi", Secret: "csi", KeyOnly: true}, w.id.Key))
@@ -90,7 +90,7 @@ func (w *world) expectDaemons(want string) {
 }
 
 // repairing reports whether the CephCluster records an unfinished repair or restore. It has no other annotations in these tests.
-func (w *world) repairing() bool { return len(get[cephv1.CephCluster](w, "c").Annotations) > 0 }
+func (w *world) repairing() bool { return len(w.get[cephv1.CephCluster]("c").Annotations) > 0 }
 
 const (
 	allDaemons = "mon-a=1 mon-b=1 operator=1 osd-0=1 osd-1=1"
@@ -107,10 +107,10 @@ func TestMonRepairsResume(t *testing.T) {
 				w.contains(w.succeeds(run), "backup-1")
 			}
 			w.expectDaemons(oneMon)
-			w.contains(get[corev1.ConfigMap](w, endpoints.ConfigMap).Data, "data:a=127.0.0.1:6789 ", "joinedMons:a ", "maxMonId:1")
-			w.contains(string(get[corev1.Secret](w, endpoints.Secret).Data["mon_host"]), "127.0.0.1", "!127.0.0.2")
+			w.contains(w.get[corev1.ConfigMap](endpoints.ConfigMap).Data, "data:a=127.0.0.1:6789 ", "joinedMons:a ", "maxMonId:1")
+			w.contains(string(w.get[corev1.Secret](endpoints.Secret).Data["mon_host"]), "127.0.0.1", "!127.0.0.2")
 			w.contains(w.changes, stagingChange+" commit", "!commit "+stagingChange)
-			if get[corev1.Service](w, "rook-ceph-mon-b") != nil {
+			if w.get[corev1.Service]("rook-ceph-mon-b") != nil {
 				t.Error("mon b still has its address")
 			}
 
@@ -131,10 +131,10 @@ func withMovedMons(t *testing.T) *world {
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: fmt.Sprint("127.0.0.", 9+i)}},
 		}})
-		w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-"+id), fmt.Sprintf(`{"spec":{"template":{"spec":{"hostNetwork":true,
+		w.patch(w.get[appsv1.Deployment]("rook-ceph-mon-"+id), fmt.Sprintf(`{"spec":{"template":{"spec":{"hostNetwork":true,
 			"nodeSelector":{"kubernetes.io/hostname":%q},"containers":[{"name":"mon","args":["--public-addr=127.0.0.%d"]}]}}}}`, id, 1+i))
 	}
-	w.patch(get[corev1.ConfigMap](w, endpoints.ConfigMap),
+	w.patch(w.get[corev1.ConfigMap](endpoints.ConfigMap),
 		`{"data":{"mapping":"{\"node\":{\"a\":{\"Name\":\"a\",\"Hostname\":\"a\"},\"b\":{\"Name\":\"b\",\"Hostname\":\"b\"}}}"}}`)
 	return w
 }
@@ -148,11 +148,11 @@ func TestRestoreQuorumKeepsTheNewestOfMovedMons(t *testing.T) {
 		return w
 	}
 	interrupted(t, newerB, restoreQuorum, func(w *world) {
-		if command := get[cephv1.CephCluster](w, "c").Annotations[names.MonRepairAnnotation]; command != "" {
+		if command := w.get[cephv1.CephCluster]("c").Annotations[names.MonRepairAnnotation]; command != "" {
 			w.contains(w.succeeds(mons(monrepair.Options{Mon: strings.TrimPrefix(command, "restore-quorum ")})), "Mon b was kept instead of mon a")
 		}
 		w.expectDaemons("mon-b=1 operator=1 osd-0=1 osd-1=1")
-		w.contains(get[corev1.ConfigMap](w, endpoints.ConfigMap).Data, "data:b=127.0.0.10:6789 ")
+		w.contains(w.get[corev1.ConfigMap](endpoints.ConfigMap).Data, "data:b=127.0.0.10:6789 ")
 	})
 
 	// If the store of mon b cannot be read, the repair fails until the user cordons its node.
@@ -176,9 +176,9 @@ func TestRestoreQuorumAtANewAddress(t *testing.T) {
 		}
 		w.expectDaemons(oneMon)
 		w.contains(w.rebuilt.Addrs, "[v2:127.0.0.9:3300,v1:127.0.0.9:6789]")
-		w.contains(get[corev1.ConfigMap](w, endpoints.ConfigMap).Data, "data:a=127.0.0.9:6789 ")
-		w.contains(string(get[corev1.Secret](w, endpoints.Secret).Data["mon_host"]), "127.0.0.9", "!127.0.0.1")
-		w.contains(get[appsv1.Deployment](w, "rook-ceph-mon-a").Spec.Template.Spec.Containers[0].Args, "--public-addr=127.0.0.9")
+		w.contains(w.get[corev1.ConfigMap](endpoints.ConfigMap).Data, "data:a=127.0.0.9:6789 ")
+		w.contains(string(w.get[corev1.Secret](endpoints.Secret).Data["mon_host"]), "127.0.0.9", "!127.0.0.1")
+		w.contains(w.get[appsv1.Deployment]("rook-ceph-mon-a").Spec.Template.Spec.Containers[0].Args, "--public-addr=127.0.0.9")
 	})
 }
 
@@ -198,7 +198,7 @@ func TestAbortNeverLeavesTwoQuorums(t *testing.T) {
 // A rebuild of mon a is cancelled at its last step, when the operator has already added mon b to the new quorum.
 func TestAbortKeepsTheOperatorsNewMons(t *testing.T) {
 	w := newWorld(t)
-	w.patch(get[cephv1.CephCluster](w, "c"), `{"metadata":{"annotations":{"`+names.MonRepairAnnotation+`-progress":"{\"mon\":\"a\",\"rebuild\":true,\"step\":\"daemons\"}"}}}`)
+	w.patch(w.get[cephv1.CephCluster]("c"), `{"metadata":{"annotations":{"`+names.MonRepairAnnotation+`-progress":"{\"mon\":\"a\",\"rebuild\":true,\"step\":\"daemons\"}"}}}`)
 	w.succeeds(abort)
 	w.expectDaemons(allDaemons)
 }
@@ -214,12 +214,12 @@ func TestMonRepairRefusals(t *testing.T) {
 	w.refuses("osd.9 has no Deployment", mons(monrepair.Options{Rebuild: true, Skip: []int{9}}))
 
 	// A rebuild would lose the key of an encrypted OSD.
-	w.patch(get[appsv1.Deployment](w, "rook-ceph-osd-0"), `{"metadata":{"labels":{"encrypted":"true"}}}`)
+	w.patch(w.get[appsv1.Deployment]("rook-ceph-osd-0"), `{"metadata":{"labels":{"encrypted":"true"}}}`)
 	w.refuses("DO NOT REBOOT the nodes of rook-ceph-osd-0", mons(monrepair.Options{Rebuild: true}))
 	w.refuses("lose-dmcrypt-keys", rebuild)
 
 	// Mon b runs. It first does not answer, then has a store, and then is in a quorum.
-	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-b"), `{"status":{"readyReplicas":1}}`)
+	w.patch(w.get[appsv1.Deployment]("rook-ceph-mon-b"), `{"status":{"readyReplicas":1}}`)
 	w.refuses("state is unknown", rebuild)
 	w.answers["mon_status"] = `{"state":"probing","monmap":{"epoch":2}}`
 	w.refuses("mon b still has its store", rebuild)
@@ -232,7 +232,7 @@ func TestMonRepairRefusals(t *testing.T) {
 	w.refuses("have quorum", rebuild)
 
 	// The operator has seen a quorum without mon a.
-	w.patch(get[corev1.ConfigMap](w, endpoints.ConfigMap), `{"data":{"outOfQuorum":"a"}}`)
+	w.patch(w.get[corev1.ConfigMap](endpoints.ConfigMap), `{"data":{"outOfQuorum":"a"}}`)
 	w.refuses("its store is outdated", restoreQuorum)
 
 	// The user lacks a permission.
@@ -248,7 +248,7 @@ func TestRebuildWithoutANodeAnOSDAndAFilesystem(t *testing.T) {
 	w.answers["stat mds1_inotable"] = "size 34"
 	w.add(&corev1.Node{Name: "new", Labels: map[string]string{corev1.LabelHostname: "new"},
 		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}})
-	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-a"), `{"spec":{"template":{"spec":{"nodeSelector":{"kubernetes.io/hostname":"lost"}}}}}`)
+	w.patch(w.get[appsv1.Deployment]("rook-ceph-mon-a"), `{"spec":{"template":{"spec":{"nodeSelector":{"kubernetes.io/hostname":"lost"}}}}}`)
 	w.refuses("needs node lost", restoreQuorum)
 
 	// The rebuild stops at osd.1. While it is unfinished, other commands and the operator are refused.
@@ -266,8 +266,8 @@ func TestRebuildWithoutANodeAnOSDAndAFilesystem(t *testing.T) {
 	w.contains(w.succeeds(mons(monrepair.Options{Rebuild: true, Skip: []int{1}})), "took no part: osd.1", "f (fscid 7) was NOT recovered")
 	w.contains(w.changes, "maps of osd.0", "!fs new")
 	w.expectDaemons("mon-a=1 operator=1 osd-0=1 osd-1=0")
-	w.contains(get[appsv1.Deployment](w, "rook-ceph-mon-a").Spec.Template.Spec.NodeSelector, "hostname:new")
-	w.contains(get[corev1.ConfigMap](w, endpoints.ConfigMap).Data, `"Hostname":"new"`)
+	w.contains(w.get[appsv1.Deployment]("rook-ceph-mon-a").Spec.Template.Spec.NodeSelector, "hostname:new")
+	w.contains(w.get[corev1.ConfigMap](endpoints.ConfigMap).Data, `"Hostname":"new"`)
 
 	// The operator's connection settings now name the new store, so it does not reuse its old connection.
 	_, err = operator.Read(t.Context(), ns)
@@ -293,7 +293,7 @@ func TestMaintenance(t *testing.T) {
 	// The start and the stop can each be repeated after any interruption.
 	interrupted(t, newWorld, maintain("osd.1", unconfirmed), func(w *world) {
 		w.succeeds(maintain("osd.1", unconfirmed))
-		w.contains(get[corev1.Pod](w, "rook-ceph-osd-1-maintenance-x"), "sleep infinity", "Image:debug")
+		w.contains(w.get[corev1.Pod]("rook-ceph-osd-1-maintenance-x"), "sleep infinity", "Image:debug")
 		w.refuses("is in maintenance", rebuild)
 	})
 	inMaintenance := func(t *testing.T) *world {
@@ -326,7 +326,7 @@ func TestMaintenance(t *testing.T) {
 	w.succeeds(maintain("osd.1", "yes-really-stop"))
 
 	// An init container that keeps failing ends the wait.
-	w.patch(get[corev1.Pod](w, "rook-ceph-osd-1-maintenance-x"), `{"status":{"phase":"Pending","initContainerStatuses":[{"name":"activate","restartCount":1,"state":{"waiting":{}}}]}}`)
+	w.patch(w.get[corev1.Pod]("rook-ceph-osd-1-maintenance-x"), `{"status":{"phase":"Pending","initContainerStatuses":[{"name":"activate","restartCount":1,"state":{"waiting":{}}}]}}`)
 	_, err := maintain("osd.1", unconfirmed)(w)
 	w.contains(err, "cannot start", "--skip-init")
 }
@@ -337,7 +337,7 @@ func TestRestoreDeleted(t *testing.T) {
 	restore := restoreDeleted("cephclusters", "yes")
 	deleted := func(t *testing.T) *world {
 		w := newWorld(t)
-		c, mon := get[cephv1.CephCluster](w, "c"), get[appsv1.Deployment](w, "rook-ceph-mon-a")
+		c, mon := w.get[cephv1.CephCluster]("c"), w.get[appsv1.Deployment]("rook-ceph-mon-a")
 		w.patch(c, `{"metadata":{"finalizers":["a/b"]},"spec":{"cleanupPolicy":{"confirmation":"yes-really-destroy-data"}}}`)
 		w.patch(c, `{"status":{"ceph":{"fsid":"kept"},"conditions":[{"type":"DeletionIsBlocked"},{"type":"Ready","observedGeneration":7}]}}`)
 		mon.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(c, cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
@@ -350,7 +350,7 @@ func TestRestoreDeleted(t *testing.T) {
 		if w.isRestoring() {
 			w.succeeds(restore)
 		}
-		c, mon := get[cephv1.CephCluster](w, "c"), get[appsv1.Deployment](w, "rook-ceph-mon-a")
+		c, mon := w.get[cephv1.CephCluster]("c"), w.get[appsv1.Deployment]("rook-ceph-mon-a")
 		restored := c.DeletionTimestamp == nil && !kube.Skipped(c) && len(c.Finalizers) == 1 && !c.Spec.CleanupPolicy.HasDataDirCleanPolicy()
 		keptStatus := c.Status.CephStatus != nil && len(c.Status.Conditions) == 1 && c.Status.Conditions[0].ObservedGeneration == 1
 		ownsMon := mon != nil && metav1.IsControlledBy(mon, c)
@@ -373,7 +373,7 @@ func TestOneCommandRestoresAllDeletions(t *testing.T) {
 		if w.isRestoring() {
 			w.succeeds(restoreAll)
 		}
-		for _, restored := range []client.Object{get[cephv1.CephCluster](w, "c"), get[cephv1.CephBlockPool](w, "p")} {
+		for _, restored := range []client.Object{w.get[cephv1.CephCluster]("c"), w.get[cephv1.CephBlockPool]("p")} {
 			if restored.GetDeletionTimestamp() != nil || kube.Skipped(restored) {
 				t.Errorf("%+v is deleted or paused, want it to be restored", restored)
 			}
@@ -426,7 +426,7 @@ func TestRestoredZoneKeepsItsRecord(t *testing.T) {
 
 	w.succeeds(restoreDeleted("cephobjectzones", "yes"))
 
-	restored := get[cephv1.CephObjectZone](w, "z")
+	restored := w.get[cephv1.CephObjectZone]("z")
 	got, _, err := progress.Read(t.Context(), w.plugin.Client, ns)
 	if err != nil || restored.UID == zone.UID || got["uid"] != string(restored.UID) || got["id"] != "kept" {
 		t.Errorf("the zone has the UID %s, and its record is %v: %v; want a new UID in both, and the id kept", restored.UID, got, err)
@@ -436,7 +436,7 @@ func TestRestoredZoneKeepsItsRecord(t *testing.T) {
 // withDeletedPool has a deleted cluster that only its deleted pool blocks.
 func withDeletedPool(t *testing.T) *world {
 	w := newWorld(t)
-	c := get[cephv1.CephCluster](w, "c")
+	c := w.get[cephv1.CephCluster]("c")
 	pool := &cephv1.CephBlockPool{Namespace: ns, Name: "p", Finalizers: []string{"a/b"}}
 	w.add(pool)
 	w.patch(c, `{"metadata":{"finalizers":["a/b"]}}`)
@@ -463,13 +463,13 @@ func restorePool(confirm string) command { return restoreDeleted("cephblockpools
 // The pool is briefly absent while it is replaced. The cluster must be paused meanwhile, or its deletion would go on.
 func TestRestoringAChildDoesNotReleaseItsCluster(t *testing.T) {
 	interrupted(t, withDeletedPool, restorePool("yes"), func(w *world) {
-		if get[cephv1.CephBlockPool](w, "p") == nil && !kube.Skipped(get[cephv1.CephCluster](w, "c")) {
+		if w.get[cephv1.CephBlockPool]("p") == nil && !kube.Skipped(w.get[cephv1.CephCluster]("c")) {
 			t.Error("nothing blocks the cluster's deletion")
 		}
 		if w.isRestoring() {
 			w.succeeds(restorePool("yes"))
 		}
-		if kube.Skipped(get[cephv1.CephCluster](w, "c")) {
+		if kube.Skipped(w.get[cephv1.CephCluster]("c")) {
 			t.Error("the cluster is still paused")
 		}
 	})
@@ -486,7 +486,7 @@ func (meanwhile slowYes) Read(p []byte) (int, error) {
 func TestDeletionFinishesDuringThePrompt(t *testing.T) {
 	w := withDeletedPool(t)
 	w.plugin.Interactive = true
-	w.plugin.In = slowYes(func() { w.patch(get[cephv1.CephBlockPool](w, "p"), `{"metadata":{"finalizers":null}}`) })
+	w.plugin.In = slowYes(func() { w.patch(w.get[cephv1.CephBlockPool]("p"), `{"metadata":{"finalizers":null}}`) })
 	w.refuses("has finished", restorePool(unconfirmed))
 }
 
@@ -514,8 +514,8 @@ func TestDestroyWaitsForTheOperator(t *testing.T) {
 		return clustercmd.Destroy(t.Context(), w.plugin, target, confirm)
 	}
 	w.add(volume, &cephv1.CephNVMeOFGateway{ObjectMeta: named("own")}, &cephv1.CephObjectStoreUser{ObjectMeta: named("guest")})
-	w.patch(get[cephv1.CephObjectStoreUser](w, "guest"), `{"spec":{"clusterNamespace":"other"}}`)
-	w.patch(get[cephv1.CephCluster](w, "c"), `{"metadata":{"finalizers":["a/b"]}}`)
+	w.patch(w.get[cephv1.CephObjectStoreUser]("guest"), `{"spec":{"clusterNamespace":"other"}}`)
+	w.patch(w.get[cephv1.CephCluster]("c"), `{"metadata":{"finalizers":["a/b"]}}`)
 
 	w.refuses("still has PersistentVolumes", destroy)
 	w.must(w.Delete(t.Context(), volume))
@@ -525,8 +525,8 @@ func TestDestroyWaitsForTheOperator(t *testing.T) {
 	w.plugin.Timeout = 10 * time.Millisecond
 	_, err := destroy(w)
 	w.contains(err, "timed out")
-	if c := get[cephv1.CephCluster](w, "c"); c.DeletionTimestamp == nil || !c.Spec.CleanupPolicy.HasDataDirCleanPolicy() ||
-		get[cephv1.CephNVMeOFGateway](w, "own") != nil || get[cephv1.CephObjectStoreUser](w, "guest") == nil {
+	if c := w.get[cephv1.CephCluster]("c"); c.DeletionTimestamp == nil || !c.Spec.CleanupPolicy.HasDataDirCleanPolicy() ||
+		w.get[cephv1.CephNVMeOFGateway]("own") != nil || w.get[cephv1.CephObjectStoreUser]("guest") == nil {
 		t.Errorf("want the cluster deleted with its cleanup policy, its gateway gone, and the other cluster's user kept; got the writes %v", w.store.Writes())
 	}
 }

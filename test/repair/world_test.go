@@ -135,10 +135,10 @@ func (w *world) add(objects ...client.Object) {
 }
 
 // get returns an object of the cluster's namespace, or nil.
-func get[T any, P interface {
+func (w *world) get[T any, P interface {
 	*T
 	client.Object
-}](w *world, name string) P {
+}](name string) P {
 	var o P = new(T)
 	if w.Get(w.t.Context(), client.ObjectKey{Namespace: ns, Name: name}, o) != nil {
 		return nil
@@ -167,10 +167,10 @@ func (w *world) runPods() {
 		pod := &corev1.Pod{ObjectMeta: named(d.Name + "-x"), Spec: d.Spec.Template.Spec, Status: corev1.PodStatus{Phase: corev1.PodRunning}}
 		pod.Labels = d.Spec.Template.Labels
 		wanted[pod.Name] = *d.Spec.Replicas > 0
-		if wanted[pod.Name] && get[corev1.Pod](w, pod.Name) == nil {
+		if wanted[pod.Name] && w.get[corev1.Pod](pod.Name) == nil {
 			w.add(pod)
 		}
-		if get[corev1.Pod](w, pod.Name) != nil && get[corev1.Pod](w, d.Name+"-maintenance-x") != nil {
+		if w.get[corev1.Pod](pod.Name) != nil && w.get[corev1.Pod](d.Name+"-maintenance-x") != nil {
 			w.t.Errorf("two pods have the store of %s", d.Name)
 		}
 	}
@@ -296,8 +296,8 @@ func (w *world) exec(ctx context.Context, pod *corev1.Pod, _ string, command []s
 
 // monStore plays `castellan-node mon-store VERB` in a maintenance pod.
 func (w *world) monStore(pod *corev1.Pod, verb string, s plugin.Streams) error {
-	monB := get[appsv1.Deployment](w, "rook-ceph-mon-b")
-	if get[cephv1.CephCluster](w, "c").Annotations[names.MonRepairAnnotation] == "" || monB != nil && *monB.Spec.Replicas > 0 {
+	monB := w.get[appsv1.Deployment]("rook-ceph-mon-b")
+	if w.get[cephv1.CephCluster]("c").Annotations[names.MonRepairAnnotation] == "" || monB != nil && *monB.Spec.Replicas > 0 {
 		w.t.Errorf("%s runs while the operator or mon b does", verb)
 	}
 	switch id := pod.Labels["osd"]; verb {

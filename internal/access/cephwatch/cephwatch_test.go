@@ -68,7 +68,7 @@ func TestWatcher(t *testing.T) {
 
 	// sharedReadRepeats reports whether the shared reads have been expired since its last call.
 	sharedReadRepeats := func() (repeated bool) {
-		_, _ = ceph.Shared(t.Context(), ceph.Recently(sharing), "x", func(context.Context, ceph.Commander) (int, error) {
+		_, _ = ceph.Recently(sharing).Shared(t.Context(), "x", func(context.Context, ceph.Commander) (int, error) {
 			repeated = true
 			return 0, nil
 		})

@@ -256,9 +256,9 @@ func probe(ctx context.Context, cluster access.Cluster) error {
 		timeout = access.ProviderTimeout
 	}
 
-	// The error of the ping travels in the value, because ceph.Shared does not share errors.
+	// The error of the ping travels in the value, because Recent.Shared does not share errors.
 	type result struct{ err error }
-	outcome, err := ceph.Shared(ctx, cluster.Recent(), "fsid", func(ctx context.Context, c ceph.Commander) (result, error) {
+	outcome, err := cluster.Recent().Shared(ctx, "fsid", func(ctx context.Context, c ceph.Commander) (result, error) {
 		err := status.New(ceph.WithTimeout(c, timeout)).Ping(ctx)
 		return result{err}, ctx.Err()
 	})

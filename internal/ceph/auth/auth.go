@@ -76,7 +76,7 @@ func (c Client) List(ctx context.Context) ([]Entity, error) {
 
 // Recent is like List, but the result may be up to ceph.RecentAge old.
 func Recent(ctx context.Context, r ceph.Recent) ([]Entity, error) {
-	list, err := ceph.RecentMonJSON[entities](ctx, r, ceph.Query("auth ls"))
+	list, err := r.MonJSON[entities](ctx, ceph.Query("auth ls"))
 	return list.Dump, err
 }
 
@@ -87,7 +87,7 @@ func (c Client) Export(ctx context.Context) ([]Entity, error) {
 
 // RecentExport is like Export, but the result may be up to ceph.RecentAge old.
 func RecentExport(ctx context.Context, r ceph.Recent) ([]Entity, error) {
-	return ceph.RecentMonJSON[[]Entity](ctx, r, ceph.Query("auth export"))
+	return r.MonJSON[[]Entity](ctx, ceph.Query("auth export"))
 }
 
 // CreatePending gives an entity a pending key of Ceph's default type, unless it has one.

@@ -45,7 +45,7 @@ func (c Client) Dump(ctx context.Context) ([]Option, error) {
 
 // Recent is like Dump, but the result may be up to ceph.RecentAge old.
 func Recent(ctx context.Context, r ceph.Recent) ([]Option, error) {
-	return ceph.RecentMonJSON[[]Option](ctx, r, ceph.Query("config dump"))
+	return r.MonJSON[[]Option](ctx, ceph.Query("config dump"))
 }
 
 // Set sets an option. force allows a name that no daemon knows yet. EINVAL: unknown option or
@@ -128,5 +128,5 @@ func RemoveKey(key string) ceph.Change {
 // RecentKeys reads the keys that start with prefix, and their values. The result may be up to
 // ceph.RecentAge old. It is shared and must not be modified.
 func RecentKeys(ctx context.Context, r ceph.Recent, prefix string) (map[string]string, error) {
-	return ceph.RecentMonJSON[map[string]string](ctx, r, ceph.Query("config-key dump", "key", prefix))
+	return r.MonJSON[map[string]string](ctx, ceph.Query("config-key dump", "key", prefix))
 }

@@ -540,7 +540,7 @@ func (c *Cluster) send(ctx context.Context, to ceph.Target, cmd ceph.Command) (c
 		out, status, errno, err := h.command(to, wire, cmd.In)
 		return answer{ceph.Reply{Out: out, Status: status}, errno, err}
 	}
-	result, err := call(ctx, c, slotFor(to), run, func(a answer) bool { return noAnswer(a.errno) })
+	result, err := c.call(ctx, slotFor(to), run, func(a answer) bool { return noAnswer(a.errno) })
 	switch {
 	case err != nil:
 		return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: err}
@@ -576,9 +576,9 @@ func (c *Cluster) withDefaultTimeout(cmd ceph.Command) ceph.Command {
 
 // call runs f on the slot's handle in a new goroutine and waits until it returns or ctx ends. The
 // link is dropped if dead returns true for the result.
-func call[T any](ctx context.Context, cluster *Cluster, slotIndex int, f func(handle) T, dead func(T) bool) (T, error) {
+func (c *Cluster) call[T any](ctx context.Context, slotIndex int, f func(handle) T, dead func(T) bool) (T, error) {
 	var zero T
-	current, err := cluster.enter(ctx, slotIndex)
+	current, err := c.enter(ctx, slotIndex)
 	if err != nil {
 		return zero, err
 	}
@@ -588,7 +588,7 @@ func call[T any](ctx context.Context, cluster *Cluster, slotIndex int, f func(ha
 	go func() {
 		result := f(current.h)
 		if dead(result) {
-			cluster.drop(current)
+			c.drop(current)
 		}
 		done <- result
 		if caller.finish() {

@@ -151,7 +151,7 @@ func (c *Cluster) do(ctx context.Context, op objectOp) (objectReply, error) {
 		reply, err := h.object(op)
 		return result{reply, err}
 	}
-	outcome, err := call(ctx, c, objectSlot, run, func(r result) bool { return noAnswer(r.errno) })
+	outcome, err := c.call(ctx, objectSlot, run, func(r result) bool { return noAnswer(r.errno) })
 
 	switch {
 	case err != nil:

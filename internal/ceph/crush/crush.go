@@ -69,7 +69,7 @@ type Map struct {
 
 // Recent reads the map, which may be up to ceph.RecentAge old. It is shared and must not be modified.
 func Recent(ctx context.Context, r ceph.Recent) (Map, error) {
-	return ceph.RecentMonJSON[Map](ctx, r, ceph.Query("osd crush dump"))
+	return r.MonJSON[Map](ctx, ceph.Query("osd crush dump"))
 }
 
 // Rules reads all rules.

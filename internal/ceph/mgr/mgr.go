@@ -98,7 +98,7 @@ func (c Client) Modules(ctx context.Context) (Modules, error) {
 
 // RecentModules is like Client.Modules, but the result may be up to ceph.RecentAge old.
 func RecentModules(ctx context.Context, r ceph.Recent) (Modules, error) {
-	return ceph.RecentMonJSON[Modules](ctx, r, ceph.Query("mgr module ls"))
+	return r.MonJSON[Modules](ctx, ceph.Query("mgr module ls"))
 }
 
 // EnableModule enables a module; the active mgr restarts itself for it. It is idempotent. ENOENT:

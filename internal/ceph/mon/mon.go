@@ -120,7 +120,7 @@ func (c Client) Dump(ctx context.Context) (Map, error) {
 
 // Recent is like Dump, but the result may be up to ceph.RecentAge old.
 func Recent(ctx context.Context, r ceph.Recent) (Map, error) {
-	return ceph.RecentMonJSON[Map](ctx, r, ceph.Query("mon dump"))
+	return r.MonJSON[Map](ctx, ceph.Query("mon dump"))
 }
 
 // Remove takes a mon out of the map. Removing one that is not in it succeeds.

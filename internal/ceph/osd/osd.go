@@ -33,13 +33,13 @@ func (c Client) Dump(ctx context.Context) (Map, error) {
 // Recent reads the OSD map for a plan. Its OSDs are always current. The rest, such as flags and pools, can lag in a large
 // cluster: a change that the operator did not make may show only after twenty times the duration of a dump.
 func Recent(ctx context.Context, r ceph.Recent) (Map, error) {
-	m, current, err := ceph.RecentOSDMap[Map](ctx, r, ceph.Query("osd dump"))
+	m, current, err := r.OSDMap[Map](ctx, ceph.Query("osd dump"))
 	if err != nil || current {
 		return m.withOSDs(m.OSDs), err
 	}
 
 	// The cached dump is outdated. `osd info` is cheap, so the OSDs are read afresh.
-	osds, _, err := ceph.RecentOSDMap[[]OSD](ceph.Unshared(ctx), r, ceph.Query("osd info"))
+	osds, _, err := r.OSDMap[[]OSD](ceph.Unshared(ctx), ceph.Query("osd info"))
 	if err != nil {
 		return Map{}, err
 	}

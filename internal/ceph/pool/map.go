@@ -32,8 +32,8 @@ func (c Client) Dump(ctx context.Context) (Map, error) {
 // Recent reads the Map, which may be up to ceph.RecentAge old, or as old as that of osd.Recent. It is shared and must
 // not be modified.
 func Recent(ctx context.Context, r ceph.Recent) (Map, error) {
-	return ceph.Shared(ctx, r, "pools", func(ctx context.Context, c ceph.Commander) (Map, error) {
-		m, _, err := ceph.RecentOSDMap[Map](ctx, ceph.Recently(c), ceph.Query("osd dump"))
+	return r.Shared(ctx, "pools", func(ctx context.Context, c ceph.Commander) (Map, error) {
+		m, _, err := ceph.Recently(c).OSDMap[Map](ctx, ceph.Query("osd dump"))
 		return m, err
 	})
 }

@@ -124,7 +124,7 @@ func credentialsKey(poolID int, peer images.Peer) string {
 // PeerCredentials returns the user, key and mons with which the daemons reach a peer. Key and mons are
 // empty unless the mons store them.
 func PeerCredentials(ctx context.Context, r ceph.Recent, poolID int, peer images.Peer) (token Token, err error) {
-	all, err := ceph.RecentMonJSON[map[string]ceph.Secret](ctx, r, ceph.Query("config-key dump", "key", "rbd/mirror/peer/"))
+	all, err := r.MonJSON[map[string]ceph.Secret](ctx, ceph.Query("config-key dump", "key", "rbd/mirror/peer/"))
 	if stored := all[credentialsKey(poolID, peer)]; !stored.IsZero() {
 		token, err = ceph.Decode[Token]("config-key dump", []byte(stored.Reveal()))
 	}
@@ -151,7 +151,7 @@ type Site struct {
 
 // RecentSite reads the Site, which may be up to ceph.RecentAge old. The caps of a Token's user suffice for this.
 func RecentSite(ctx context.Context, r ceph.Recent) (Site, error) {
-	return ceph.Shared(ctx, r, "rbd site", func(ctx context.Context, c ceph.Commander) (Site, error) {
+	return r.Shared(ctx, "rbd site", func(ctx context.Context, c ceph.Commander) (Site, error) {
 		site, err := ceph.MonJSON[Site](ctx, c, ceph.Query("fsid"))
 		if err != nil {
 			return site, err

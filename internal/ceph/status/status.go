@@ -225,7 +225,7 @@ func (c Client) DF(ctx context.Context) (DF, error) {
 
 // RecentDF is like Client.DF, but the result may be up to ceph.RecentAge old.
 func RecentDF(ctx context.Context, r ceph.Recent) (DF, error) {
-	return ceph.RecentMonJSON[DF](ctx, r, ceph.Query("df", "detail", "detail"))
+	return r.MonJSON[DF](ctx, ceph.Query("df", "detail", "detail"))
 }
 
 // Diagnostics returns the queries to the mons and to the mgr whose replies describe a cluster in a

@@ -139,7 +139,7 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 	// Until the status has the clusterID, the pool may be inactive and a read would hang.
 	observed.Detail = poolMap.Pools[observed.At.Pool]
 	if observed.Detail.Type == pool.TypeReplicated && obj.Status.Info[blocknames.InfoClusterID] != "" {
-		names, err := ceph.Shared(ctx, cluster.Recent(), "rbd namespaces "+observed.At.Pool, func(ctx context.Context, _ ceph.Commander) ([]string, error) {
+		names, err := cluster.Recent().Shared(ctx, "rbd namespaces "+observed.At.Pool, func(ctx context.Context, _ ceph.Commander) ([]string, error) {
 			return images.New(cluster.Objects).Namespaces(ctx, observed.At.Pool)
 		})
 		if err != nil {

@@ -73,7 +73,7 @@ func readSessions(ctx context.Context, recent ceph.Recent) (monSessions, error) 
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
 
-	return ceph.Shared(ctx, recent, "the sessions of mounts", func(ctx context.Context, commander ceph.Commander) (monSessions, error) {
+	return recent.Shared(ctx, "the sessions of mounts", func(ctx context.Context, commander ceph.Commander) (monSessions, error) {
 		quorum, err := cephmon.New(commander).QuorumStatus(ctx)
 		if err != nil {
 			return monSessions{}, err

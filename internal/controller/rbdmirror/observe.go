@@ -178,7 +178,7 @@ func (o observer) observeLocal(ctx context.Context, observed *state) (err error)
 
 // readServices returns the mgr's reports on the rbd-mirror daemons by pool ID, or nil if the mgr does not answer.
 func (o observer) readServices(ctx context.Context) (map[int]rbd.PoolService, error) {
-	return ceph.Shared(ctx, o.cluster.Recent(), "rbd-mirror services", func(ctx context.Context, c ceph.Commander) (map[int]rbd.PoolService, error) {
+	return o.cluster.Recent().Shared(ctx, "rbd-mirror services", func(ctx context.Context, c ceph.Commander) (map[int]rbd.PoolService, error) {
 		services, _ := rbd.MirrorServices(ctx, c) // a failure is reported as unknown health
 		return services, ctx.Err()
 	})
@@ -241,7 +241,7 @@ func (o observer) observePeerSecret(ctx context.Context, observed *state) error 
 		return nil
 	}
 
-	secret, err := ceph.Shared(ctx, o.cluster.Recent(), "peer Secret "+names[0], func(ctx context.Context, _ ceph.Commander) (*corev1.Secret, error) {
+	secret, err := o.cluster.Recent().Shared(ctx, "peer Secret "+names[0], func(ctx context.Context, _ ceph.Commander) (*corev1.Secret, error) {
 		return kube.Lookup[corev1.Secret](ctx, o.reader.Live, kit.Key{Namespace: observed.Pool.Namespace, Name: names[0]})
 	})
 	if err != nil {

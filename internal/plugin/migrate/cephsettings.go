@@ -48,7 +48,7 @@ func checkRatios(cl *cephv1.CephCluster, f *findings) {
 
 // checkOverrides warns of a faulty ConfigMap rook-config-override, and of the ConfigMaps of single nodes that it would override.
 func (in *Installation) checkOverrides(cl *cephv1.CephCluster, f *findings) {
-	common := objectNamed[*corev1.ConfigMap](in, cl.Namespace, podspec.ConfigOverride)
+	common := in.objectNamed[*corev1.ConfigMap](cl.Namespace, podspec.ConfigOverride)
 	if w := pods.CheckOverride(common); w != nil {
 		f.warn(common, "%s; correct it", w.Message)
 	}
@@ -56,7 +56,7 @@ func (in *Installation) checkOverrides(cl *cephv1.CephCluster, f *findings) {
 	if common == nil || strings.TrimSpace(common.Data[pods.OverrideKey]) == "" {
 		return
 	}
-	for _, cm := range objectsOf[*corev1.ConfigMap](in, cl.Namespace) {
+	for _, cm := range in.objectsOf[*corev1.ConfigMap](cl.Namespace) {
 		if _, ofNode := cm.Labels[names.NodeConfigLabel]; ofNode {
 			f.warn(cm, "after their next update, this node's OSDs also read %s, which wins; move the options that differ from there to spec.cephConfig",
 				common.Name)
@@ -69,7 +69,7 @@ func (in *Installation) checkMDSCache(fs *cephv1.CephFilesystem, f *findings) {
 	if fs.Spec.MetadataServer.CacheMemoryLimit() == 0 {
 		return
 	}
-	for _, cl := range objectsOf[*cephv1.CephCluster](in, fs.Namespace) {
+	for _, cl := range in.objectsOf[*cephv1.CephCluster](fs.Namespace) {
 		for _, who := range []string{"global", "mds"} {
 			for name := range cl.Spec.CephConfig[who] {
 				if options.Normalize(name) == "mds_cache_memory_limit" {

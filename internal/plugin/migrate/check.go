@@ -146,7 +146,7 @@ func (in *Installation) checkSwitch(r *Report) {
 	in.checkPruned(&r.Unsupported)
 	in.checkServiceMonitors(&r.Unsupported)
 
-	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+	for _, cl := range in.objectsOf[*cephv1.CephCluster]("") {
 		in.checkSupport(cl, &r.Unsupported)
 		in.checkIdentity(cl, &r.Unfinished)
 		in.checkWorkloads(cl, &r.Unfinished)
@@ -156,12 +156,12 @@ func (in *Installation) checkSwitch(r *Report) {
 
 	in.checkAdoptable(&r.Unsupported)
 	in.checkRefusals(&r.Unsupported)
-	for _, d := range objectsOf[*csiv1.Driver](in, "") {
+	for _, d := range in.objectsOf[*csiv1.Driver]("") {
 		in.checkDriver(d, r)
 	}
 
-	for _, driver := range objectsOf[*cephv1.CephCOSIDriver](in, in.namespace) {
-		if d := objectNamed[*appsv1.Deployment](in, in.namespace, driver.Name); d != nil {
+	for _, driver := range in.objectsOf[*cephv1.CephCOSIDriver](in.namespace) {
+		if d := in.objectNamed[*appsv1.Deployment](in.namespace, driver.Name); d != nil {
 			want := corev1.Container{Name: "ceph-cosi-driver", Image: cmp.Or(driver.Spec.Image, release.COSIDriverImage), Resources: driver.Spec.Resources}
 			in.addRestart(r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
 		}
@@ -176,7 +176,7 @@ func (in *Installation) checkSwitch(r *Report) {
 		in.checkReconciled(obj, &r.Unfinished)
 	}
 
-	if ds := objectNamed[*appsv1.DaemonSet](in, in.namespace, "rook-discover"); ds != nil {
+	if ds := in.objectNamed[*appsv1.DaemonSet](in.namespace, "rook-discover"); ds != nil {
 		in.addRestart(r, ds, ds.Spec.Selector, "it runs Rook's own program, and serves no I/O")
 	}
 
@@ -269,7 +269,7 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 		f.advise(cl, "spec.cephVersion.image: %s", defect)
 	}
 
-	if cm := objectNamed[*corev1.ConfigMap](in, cl.Namespace, "rook-ceph-osd-env-override"); cm != nil && len(cm.Data) > 0 {
+	if cm := in.objectNamed[*corev1.ConfigMap](cl.Namespace, "rook-ceph-osd-env-override"); cm != nil && len(cm.Data) > 0 {
 		f.warn(cm, "OSDs lose these environment variables at their next update")
 	}
 }
@@ -307,12 +307,12 @@ func (in *Installation) checkIdentity(cl *cephv1.CephCluster, f *findings) {
 		return
 	}
 
-	if secret := objectNamed[*corev1.Secret](in, cl.Namespace, identity.Secret); secret == nil {
+	if secret := in.objectNamed[*corev1.Secret](cl.Namespace, identity.Secret); secret == nil {
 		f.block(cl, "Secret %s is missing; restore it", identity.Secret)
 	} else if _, err := identity.Parse(secret.Data); err != nil {
 		f.block(secret, "%v", err)
 	}
-	if secret := objectNamed[*corev1.Secret](in, cl.Namespace, rotatorSecret); secret != nil {
+	if secret := in.objectNamed[*corev1.Secret](cl.Namespace, rotatorSecret); secret != nil {
 		f.block(secret, "the admin key is being rotated; let Rook run until it deletes this Secret")
 	}
 
@@ -342,14 +342,14 @@ func (in *Installation) checkImport(cl *cephv1.CephCluster, f *findings) {
 	}
 
 	secret := func(name string) map[string][]byte {
-		return ptr.Deref(objectNamed[*corev1.Secret](in, cl.Namespace, name), corev1.Secret{}).Data
+		return ptr.Deref(in.objectNamed[*corev1.Secret](cl.Namespace, name), corev1.Secret{}).Data
 	}
 	id, err := identity.ParseImported(secret(identity.Secret), secret(identity.OperatorCredentials))
 	if err != nil {
 		f.block(cl, "%v", err)
 	}
 
-	for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
+	for _, d := range in.objectsOf[*appsv1.Deployment](cl.Namespace) {
 		app := d.Labels["app"]
 		switch {
 		case app == names.CrashCollector.App() || app == names.Exporter.App():
@@ -364,7 +364,7 @@ func (in *Installation) checkImport(cl *cephv1.CephCluster, f *findings) {
 func (in *Installation) checkWorkloads(cl *cephv1.CephCluster, f *findings) {
 	// Rook's ConfigMap keeps the ID of the last migrated OSD after that OSD is back, so the ID alone proves nothing.
 	id := in.configMapData(cl.Namespace, "osd-migration-config")["osdID"]
-	migrated := objectNamed[*appsv1.Deployment](in, cl.Namespace, osdspec.App+"-"+id)
+	migrated := in.objectNamed[*appsv1.Deployment](cl.Namespace, osdspec.App+"-"+id)
 	isBack := migrated != nil && migrated.Status.ReadyReplicas != 0
 	if id != "" && !isBack {
 		f.block(cl, "osd.%s is being migrated (ConfigMap osd-migration-config); let Rook finish", id)
@@ -376,13 +376,13 @@ func (in *Installation) checkWorkloads(cl *cephv1.CephCluster, f *findings) {
 			drain["draining-failure-domain"])
 	}
 
-	for _, j := range objectsOf[*batchv1.Job](in, cl.Namespace) {
+	for _, j := range in.objectsOf[*batchv1.Job](cl.Namespace) {
 		if _, _, ended := kube.JobEnd(j); !ended && j.Labels["app"] == osdspec.PrepareApp {
 			f.block(j, "it may be creating an OSD; wait until it ends")
 		}
 	}
 
-	for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
+	for _, d := range in.objectsOf[*appsv1.Deployment](cl.Namespace) {
 		if strings.HasPrefix(d.Name, "rook-ceph-") {
 			checkDeployment(d, f)
 		}

@@ -47,7 +47,7 @@ func (in *Installation) inOperatorRelease(obj client.Object) bool {
 	return ofObject[releaseAnnotation] != "" && sameName && sameNamespace
 }
 
-func (in *Installation) usesCOSI() bool { return len(objectsOf[*cephv1.CephCOSIDriver](in, "")) > 0 }
+func (in *Installation) usesCOSI() bool { return len(in.objectsOf[*cephv1.CephCOSIDriver]("")) > 0 }
 
 // needsAllNamespaces reports whether there are Drivers that the default RBAC does not reach.
 func (in *Installation) needsAllNamespaces() bool {
@@ -245,7 +245,7 @@ func (in *Installation) finishDrivers(s *script, tool tool) {
 		s.add(endAdoption)
 	case withHelm:
 		release := string(driversChart)
-		for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
+		for _, d := range in.objectsOf[*csiv1.Driver](in.namespace) {
 			if name := d.Annotations[releaseAnnotation]; isName(name) {
 				release = name
 			}
@@ -303,7 +303,7 @@ func (in *Installation) warnOfSkippedReleases(s *script, setting string) {
 
 // switchClusterReleases adds the commands that upgrade the Helm releases of the clusters to Castellan's chart.
 func (in *Installation) switchClusterReleases(s *script) {
-	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+	for _, cl := range in.objectsOf[*cephv1.CephCluster]("") {
 		release := cl.Annotations[releaseAnnotation]
 		if !isName(release) || !managedByHelm(cl) {
 			continue

@@ -30,7 +30,7 @@ func (in *Installation) readCSI(ctx context.Context, c client.Reader) (csiState,
 	state := csiState{blockers: map[string][]former.Blocker{}}
 	var err error
 
-	for _, d := range objectsOf[*csiv1.Driver](in, "") {
+	for _, d := range in.objectsOf[*csiv1.Driver]("") {
 		state.blockers[d.Name], err = former.UserspaceMounts(ctx, c, d.Name)
 		if err != nil {
 			return state, err
@@ -69,7 +69,7 @@ func (in *Installation) checkCSI(r *Report) {
 	for _, p := range in.csi.plugins.List {
 		in.checkPlugin(p, r)
 	}
-	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+	for _, cl := range in.objectsOf[*cephv1.CephCluster]("") {
 		if in.csi.plugins.EditedRecord(cl.Namespace) {
 			r.Unsupported.warn(cl, "its record in %s loses a hand-written RADOS namespace or subvolume group; "+
 				"new mounts fail until you set that in its ClientProfile", former.PluginConfigMap)
@@ -112,7 +112,7 @@ func (in *Installation) addBlockers(driver string, r *Report) {
 // checkServiceAccount blocks if a driver's ServiceAccount is missing, or if the upgrade of the operator's Helm release would
 // delete it. Castellan's chart keeps Rook's standard CSI accounts, but knows nothing of others in that release.
 func (in *Installation) checkServiceAccount(d *csiv1.Driver, name string, r *Report) {
-	account := objectNamed[*corev1.ServiceAccount](in, d.Namespace, name)
+	account := in.objectNamed[*corev1.ServiceAccount](d.Namespace, name)
 	if account == nil {
 		r.Unfinished.block(d, "ServiceAccount %s does not exist; install the driver's RBAC", name)
 	} else if in.inOperatorRelease(account) && !in.inOperatorRelease(d) && !former.IsCSIAccount(name) {

@@ -74,7 +74,7 @@ func (in *Installation) checkCharts(r *Report) {
 		r.Unread = append(r.Unread, Finding{Object: "the values of " + strings.Join(sets.List(unread), ", "), Message: "pass them with --values CHART=FILE"})
 	}
 
-	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+	for _, cl := range in.objectsOf[*cephv1.CephCluster]("") {
 		if !in.fromHelmTemplate(cl) || valueAt[string](in.givenValues[clusterChart], "rookDefaults") != "" {
 			continue
 		}
@@ -88,7 +88,7 @@ func (in *Installation) checkCharts(r *Report) {
 		r.Unsupported.warn(cl, "if you switch the chart %s, add {%s} to keep its %s", clusterChart, values, kept)
 	}
 
-	for _, d := range objectsOf[*csiv1.Driver](in, "") {
+	for _, d := range in.objectsOf[*csiv1.Driver]("") {
 		policy := d.Spec.FsGroupPolicy
 		isDefault := policy == "" || policy == storagev1.FileFSGroupPolicy
 		if in.chartOf(d) != "" && in.fromHelmTemplate(d) && !isDefault && in.givenValues[driversChart] == nil {
@@ -182,7 +182,7 @@ func (in *Installation) driverChanges(e evaluation, namespace string) (found fin
 	}
 
 	liveDefaults := &csiv1.DriverSpec{}
-	if config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil && config.Spec.DriverSpecDefaults != nil {
+	if config := in.objectNamed[*csiv1.OperatorConfig](in.namespace, csiv1.OperatorConfigDefaultName); config != nil && config.Spec.DriverSpecDefaults != nil {
 		liveDefaults = config.Spec.DriverSpecDefaults
 	}
 	if rendered.Defaults == nil {
@@ -190,7 +190,7 @@ func (in *Installation) driverChanges(e evaluation, namespace string) (found fin
 	}
 
 	for _, d := range rendered.Drivers {
-		live := objectNamed[*csiv1.Driver](in, namespace, d.Name)
+		live := in.objectNamed[*csiv1.Driver](namespace, d.Name)
 		if live == nil {
 			continue
 		}

@@ -164,7 +164,7 @@ func TestCheckOfChartsAgainstTheCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		// Unlike an API server, the fake drops empty lists.
-		objectsOf[*csiv1.Driver](in, "")[0].Spec.NodePlugin.Tolerations = []corev1.Toleration{}
+		in.objectsOf[*csiv1.Driver]("")[0].Spec.NodePlugin.Tolerations = []corev1.Toleration{}
 
 		r, err := valuesFrom(t, c.values).CheckWith(t.Context(), api, in)
 		if err != nil {

@@ -23,9 +23,9 @@ func (in *Installation) checkFinish(r *Report) {
 	// does not, because the chart looks the pods up and keeps their accounts. With manifests, nothing deletes an account.
 	prunesAccounts := in.tool() != withManifests && in.tool() != withFlux && !managedByHelm(in.operators[0].Object)
 
-	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
+	for _, d := range in.objectsOf[*csiv1.Driver](in.namespace) {
 		// The last steps replace the node plugin's pods, unless its update strategy leaves that to the user.
-		node := objectNamed[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
+		node := in.objectNamed[*appsv1.DaemonSet](d.Namespace, d.Name+"-nodeplugin")
 		if node != nil && node.Spec.UpdateStrategy.Type != appsv1.OnDeleteDaemonSetStrategyType {
 			in.addBlockers(d.Name, r)
 		}
@@ -52,12 +52,12 @@ func (in *Installation) stepsLeft() findings {
 		}
 	}
 
-	config := objectNamed[*corev1.ConfigMap](in, in.namespace, settings.ConfigMap)
+	config := in.objectNamed[*corev1.ConfigMap](in.namespace, settings.ConfigMap)
 	if config != nil && config.Annotations[names.MigrationAnnotation] != "" {
 		left.warn(config, "remove the value migration of the chart %s", operatorChart)
 	}
 
-	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+	for _, cl := range in.objectsOf[*cephv1.CephCluster]("") {
 		if managedByHelm(cl) && cl.Labels[names.ChartLabel] == "" {
 			left.warn(cl, "switch its chart %s", clusterChart)
 		}
@@ -67,12 +67,12 @@ func (in *Installation) stepsLeft() findings {
 
 // hasFormerPods reports whether a workload of a Driver is adopted, or Castellan has not created its node plugin yet.
 func (in *Installation) hasFormerPods(d *csiv1.Driver) bool {
-	node := objectNamed[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
+	node := in.objectNamed[*appsv1.DaemonSet](d.Namespace, d.Name+"-nodeplugin")
 	if node == nil || node.Annotations[names.AdoptedAnnotation] != "" {
 		return true
 	}
 
-	controller := objectNamed[*appsv1.Deployment](in, d.Namespace, d.Name+"-ctrlplugin")
+	controller := in.objectNamed[*appsv1.Deployment](d.Namespace, d.Name+"-ctrlplugin")
 	return controller != nil && controller.Annotations[names.AdoptedAnnotation] != ""
 }
 
@@ -80,13 +80,13 @@ func (in *Installation) hasFormerPods(d *csiv1.Driver) bool {
 // chart. Neither counts as a step that is left, because the user may have chosen it.
 func (in *Installation) checkRemains(f *findings) {
 	newest := layout.BuiltInImages()[layout.ImagePlugin]
-	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
+	for _, d := range in.objectsOf[*csiv1.Driver](in.namespace) {
 		if running := in.driverInput(d).Images[layout.ImagePlugin]; layout.OlderRelease(running, newest) {
 			f.advise(d, "your values or its image set hold it at %s, and the default is %s; upgrade one minor release at a time: %s", running, newest, stepwiseUpgrade)
 		}
 	}
 
-	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+	for _, cl := range in.objectsOf[*cephv1.CephCluster]("") {
 		if in.fromHelmTemplate(cl) && cl.Labels[names.ChartLabel] == "" {
 			f.advise(cl, "if it comes from Rook's chart %s, switch that chart too", clusterChart)
 		}
@@ -103,7 +103,7 @@ func (in *Installation) holdsImages(d *csiv1.Driver) bool {
 // With the update strategy OnDelete, the Driver is Ready all the same.
 func (in *Installation) checkFormerAccounts(d *csiv1.Driver, f *findings) {
 	spec := layout.Merge(d.Spec, in.running(d).Defaults)
-	for _, pod := range objectsOf[*corev1.Pod](in, d.Namespace) {
+	for _, pod := range in.objectsOf[*corev1.Pod](d.Namespace) {
 		workload, ofDriver := strings.CutPrefix(pod.Labels["app"], d.Name+"-")
 		used := pod.Spec.ServiceAccountName
 		if !ofDriver || !in.isChartAccount(used) || pod.DeletionTimestamp != nil {
@@ -124,12 +124,12 @@ func (in *Installation) checkFormerAccounts(d *csiv1.Driver, f *findings) {
 // checkOperatorConfig advises deleting an OperatorConfig that does not belong to the drivers chart, once no Driver needs it.
 // Letting the chart take it over would not help, because an apply leaves the fields that Rook has written.
 func (in *Installation) checkOperatorConfig(f *findings) {
-	config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName)
+	config := in.objectNamed[*csiv1.OperatorConfig](in.namespace, csiv1.OperatorConfigDefaultName)
 	if config == nil || config.Labels["app.kubernetes.io/name"] == string(driversChart) {
 		return
 	}
 
-	for _, d := range objectsOf[*csiv1.Driver](in, "") {
+	for _, d := range in.objectsOf[*csiv1.Driver]("") {
 		ownImages := in.configMapData(d.Namespace, ptr.Deref(d.Spec.ImageSet, corev1.LocalObjectReference{}).Name)
 		if layout.NeedsDefaults(in.driverInput(d), d.Spec, ownImages) {
 			return

@@ -127,7 +127,7 @@ func (in *Installation) monitored() bool { return len(in.untyped.monitors) > 0 }
 // ServiceMonitors by label, so the operator's gets the labels that the user gave those of Ceph.
 func (in *Installation) monitoringValues() object {
 	labels := object{}
-	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+	for _, cl := range in.objectsOf[*cephv1.CephCluster]("") {
 		for key, value := range cl.Spec.Labels["monitoring"] {
 			labels[key] = value
 		}
@@ -173,17 +173,17 @@ func (in *Installation) migrationValues() object {
 // usedAccounts returns the ServiceAccounts of the workloads and pods in the operator's namespace whose names contain a text.
 func (in *Installation) usedAccounts(text string) sets.Set[string] {
 	used := sets.New[string]()
-	for _, d := range objectsOf[*appsv1.Deployment](in, in.namespace) {
+	for _, d := range in.objectsOf[*appsv1.Deployment](in.namespace) {
 		if strings.Contains(d.Name, text) {
 			used.Insert(d.Spec.Template.Spec.ServiceAccountName)
 		}
 	}
-	for _, d := range objectsOf[*appsv1.DaemonSet](in, in.namespace) {
+	for _, d := range in.objectsOf[*appsv1.DaemonSet](in.namespace) {
 		if strings.Contains(d.Name, text) {
 			used.Insert(d.Spec.Template.Spec.ServiceAccountName)
 		}
 	}
-	for _, pod := range objectsOf[*corev1.Pod](in, in.namespace) {
+	for _, pod := range in.objectsOf[*corev1.Pod](in.namespace) {
 		if strings.Contains(pod.Name, text) {
 			used.Insert(pod.Spec.ServiceAccountName)
 		}
@@ -199,7 +199,7 @@ func (in *Installation) pinnedImages() object {
 	maps.Copy(running, in.csi.plugins.Images())
 
 	// The drivers chart points these Drivers to the chart's image set, which must not change their versions yet.
-	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
+	for _, d := range in.objectsOf[*csiv1.Driver](in.namespace) {
 		if input := in.driverInput(d); input.Spec.ImageSet != nil && former.IsKeptImageSet(input.Spec.ImageSet.Name) {
 			maps.Copy(running, input.Images)
 		}
@@ -227,7 +227,7 @@ func (in *Installation) drivers() map[string]*csiv1.Driver {
 		}
 	}
 
-	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
+	for _, d := range in.objectsOf[*csiv1.Driver](in.namespace) {
 		byName[d.Name] = d
 	}
 	return byName
@@ -237,7 +237,7 @@ func (in *Installation) drivers() map[string]*csiv1.Driver {
 func (in *Installation) driversChartValues() (object, error) {
 	byName := in.drivers()
 	defaults := &csiv1.DriverSpec{}
-	if config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil {
+	if config := in.objectNamed[*csiv1.OperatorConfig](in.namespace, csiv1.OperatorConfigDefaultName); config != nil {
 		defaults = cmp.Or(config.Spec.DriverSpecDefaults, defaults)
 	}
 
@@ -367,7 +367,7 @@ func (in *Installation) accountValues(drivers map[string]*csiv1.Driver) object {
 
 	pullSecrets := sets.New[string]()
 	for name := range in.usedAccounts("plugin") {
-		for _, secret := range ptr.Deref(objectNamed[*corev1.ServiceAccount](in, in.namespace, name), corev1.ServiceAccount{}).ImagePullSecrets {
+		for _, secret := range ptr.Deref(in.objectNamed[*corev1.ServiceAccount](in.namespace, name), corev1.ServiceAccount{}).ImagePullSecrets {
 			// OpenShift generates such a Secret for each account, and deletes it with that account.
 			if !strings.HasPrefix(secret.Name, name+"-dockercfg-") {
 				pullSecrets.Insert(secret.Name)

@@ -35,7 +35,7 @@ func (in *Installation) isChartAccount(name string) bool {
 		return false
 	}
 
-	account := objectNamed[*corev1.ServiceAccount](in, in.namespace, name)
+	account := in.objectNamed[*corev1.ServiceAccount](in.namespace, name)
 	source := in.appliedBy(in.operators[0].Object)
 	return account == nil || source == "" || in.appliedBy(account) == source
 }

@@ -226,7 +226,7 @@ func (in *Installation) otherNamespaces(kinds ...string) []string {
 }
 
 // objectsOf returns the objects of one kind in a namespace, or in all if it is "".
-func objectsOf[T client.Object](in *Installation, namespace string) (list []T) {
+func (in *Installation) objectsOf[T client.Object](namespace string) (list []T) {
 	for _, obj := range in.objects {
 		if t, ok := obj.(T); ok && (namespace == "" || obj.GetNamespace() == namespace) {
 			list = append(list, t)
@@ -236,8 +236,8 @@ func objectsOf[T client.Object](in *Installation, namespace string) (list []T) {
 }
 
 // objectNamed returns an object, or nil.
-func objectNamed[T client.Object](in *Installation, namespace, name string) (none T) {
-	for _, obj := range objectsOf[T](in, namespace) {
+func (in *Installation) objectNamed[T client.Object](namespace, name string) (none T) {
+	for _, obj := range in.objectsOf[T](namespace) {
 		if obj.GetName() == name {
 			return obj
 		}
@@ -247,7 +247,7 @@ func objectNamed[T client.Object](in *Installation, namespace, name string) (non
 
 // configMapData returns the data of a ConfigMap, or nil.
 func (in *Installation) configMapData(namespace, name string) map[string]string {
-	if cm := objectNamed[*corev1.ConfigMap](in, namespace, name); cm != nil {
+	if cm := in.objectNamed[*corev1.ConfigMap](namespace, name); cm != nil {
 		return cm.Data
 	}
 	return nil

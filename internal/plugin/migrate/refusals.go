@@ -92,7 +92,7 @@ func (in *Installation) checkSpec(r objectRefusals) {
 			r.addRefusal(refusal.RemoteNamespace(ptr.Deref(m.RemoteNamespace, "")))
 		}
 	case *cephv1.CephClient:
-		for _, cl := range objectsOf[*cephv1.CephCluster](in, o.Namespace) {
+		for _, cl := range in.objectsOf[*cephv1.CephCluster](o.Namespace) {
 			r.addRefusal(refusal.Client(o, &cl.Spec))
 		}
 	case *cephv1.CephNFS:
@@ -108,13 +108,13 @@ func (in *Installation) checkSpec(r objectRefusals) {
 			r.addWarning(refusal.UserName(o.Name))
 		}
 
-		store := objectNamed[*cephv1.CephObjectStore](in, o.StoreNamespace(), o.Spec.Store)
+		store := in.objectNamed[*cephv1.CephObjectStore](o.StoreNamespace(), o.Spec.Store)
 		if store != nil && ptr.Deref(o.Spec.Capabilities, cephv1.ObjectUserCapSpec{}) != (cephv1.ObjectUserCapSpec{}) {
 			r.addWarning(refusal.Capabilities(store, o.Namespace))
 		}
 	case *cephv1.CephBucketTopic:
 		r.checkSize()
-		if store := objectNamed[*cephv1.CephObjectStore](in, o.Spec.ObjectStoreNamespace, o.Spec.ObjectStoreName); store != nil {
+		if store := in.objectNamed[*cephv1.CephObjectStore](o.Spec.ObjectStoreNamespace, o.Spec.ObjectStoreName); store != nil {
 			r.addWarning(refusal.Namespace(store, o.Namespace, "spec.objectStoreNamespace"))
 		}
 	case *cephv1.CephBucketNotification:
@@ -146,7 +146,7 @@ func (in *Installation) checkClusterSpec(cl *cephv1.CephCluster, r objectRefusal
 		}
 	}
 
-	for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
+	for _, d := range in.objectsOf[*appsv1.Deployment](cl.Namespace) {
 		record, _ := osdspec.RookRecord(d)
 		if d.Labels[names.PVCLabel] != "" && record.Volumes == nil && rollout.Foreign(d) {
 			objectRefusals{d, r.to}.addError("LVMOnPVC",

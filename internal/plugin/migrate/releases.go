@@ -26,8 +26,8 @@ const oldestKubernetes = "1.32"
 // versionedDaemons returns the Deployments that every upgrade of Rook rewrites.
 func (in *Installation) versionedDaemons() (list []*appsv1.Deployment) {
 	types := []names.DaemonType{names.Mon, names.Mgr, names.OSD, names.MDS, names.RGW}
-	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
-		for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
+	for _, cl := range in.objectsOf[*cephv1.CephCluster]("") {
+		for _, d := range in.objectsOf[*appsv1.Deployment](cl.Namespace) {
 			if slices.Contains(types, names.DaemonOfApp(d.Labels["app"]).Type) {
 				list = append(list, d)
 			}
@@ -112,7 +112,7 @@ func readBucketClaims(ctx context.Context, c client.Client) ([]client.Object, er
 // checkBucketClaims finds the keys that Rook's bucket claims may no longer use. Tenants write claims, so none blocks.
 func (in *Installation) checkBucketClaims(f *findings) {
 	allowed := bucketconfig.ParseAllowed(in.parsedSettings().Claims.AllowedConfig)
-	for _, claim := range objectsOf[*bucketv1alpha1.ObjectBucketClaim](in, "") {
+	for _, claim := range in.objectsOf[*bucketv1alpha1.ObjectBucketClaim]("") {
 		if !strings.HasSuffix(claim.Labels["bucket-provisioner"], "ceph.rook.io-bucket") {
 			continue
 		}

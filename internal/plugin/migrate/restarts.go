@@ -32,7 +32,7 @@ func (in *Installation) addRestart(r *Report, workload client.Object, selector *
 	}
 
 	restart := Finding{Object: kit.Name(workload), Message: why}
-	for _, pod := range objectsOf[*corev1.Pod](in, workload.GetNamespace()) {
+	for _, pod := range in.objectsOf[*corev1.Pod](workload.GetNamespace()) {
 		if labels.ValidatedSetSelector(selector.MatchLabels).Matches(labels.Set(pod.Labels)) {
 			restart.Pods = append(restart.Pods, pod.Name)
 		}
@@ -43,7 +43,7 @@ func (in *Installation) addRestart(r *Report, workload client.Object, selector *
 // checkDaemons adds to r.Restarts the daemons of a cluster that adoption would restart. It uses the operator's own rule.
 func (in *Installation) checkDaemons(cl *cephv1.CephCluster, r *Report) {
 	osds := in.osdResolver(cl)
-	for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
+	for _, d := range in.objectsOf[*appsv1.Deployment](cl.Namespace) {
 		if want := in.desiredContainer(cl, osds, d); want.Name != "" && rollout.Foreign(d) {
 			want.Image = cmp.Or(want.Image, cl.Spec.CephVersion.Image)
 			in.addRestart(r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
@@ -88,8 +88,8 @@ func (in *Installation) desiredContainer(cl *cephv1.CephCluster, osds *selection
 
 // checkDriver builds a driver's workloads as the operator would, and compares them with the live ones.
 func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
-	controller := objectNamed[*appsv1.Deployment](in, d.Namespace, d.Name+"-ctrlplugin")
-	node := objectNamed[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
+	controller := in.objectNamed[*appsv1.Deployment](d.Namespace, d.Name+"-ctrlplugin")
+	node := in.objectNamed[*appsv1.DaemonSet](d.Namespace, d.Name+"-nodeplugin")
 	if controller == nil || node == nil {
 		r.Unfinished.warn(d, "its pods do not exist; Castellan will create them")
 		return
@@ -132,7 +132,7 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 		if ds == nil {
 			continue
 		}
-		if live := objectNamed[*appsv1.DaemonSet](in, d.Namespace, ds.Name); live != nil {
+		if live := in.objectNamed[*appsv1.DaemonSet](d.Namespace, ds.Name); live != nil {
 			in.compareWorkload(r, live, live.Spec.Selector, ds.Spec.Template, live.Spec.Template)
 		}
 	}
@@ -151,7 +151,7 @@ func (in *Installation) compareWorkload(r *Report, workload client.Object, selec
 // running returns a Driver with its defaults, its images and its workloads.
 func (in *Installation) running(d *csiv1.Driver) former.Running {
 	var defaults *csiv1.DriverSpec
-	if config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil {
+	if config := in.objectNamed[*csiv1.OperatorConfig](in.namespace, csiv1.OperatorConfigDefaultName); config != nil {
 		defaults = config.Spec.DriverSpecDefaults
 	}
 
@@ -165,8 +165,8 @@ func (in *Installation) running(d *csiv1.Driver) former.Running {
 
 	return former.Running{
 		Driver: d, Defaults: defaults, Images: layout.Overlay(images...),
-		Controller: objectNamed[*appsv1.Deployment](in, d.Namespace, d.Name+"-ctrlplugin"),
-		Node:       objectNamed[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin"),
+		Controller: in.objectNamed[*appsv1.Deployment](d.Namespace, d.Name+"-ctrlplugin"),
+		Node:       in.objectNamed[*appsv1.DaemonSet](d.Namespace, d.Name+"-nodeplugin"),
 	}
 }
 

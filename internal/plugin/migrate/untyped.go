@@ -114,7 +114,7 @@ func (in *Installation) readUntyped(ctx context.Context, c client.Reader) (found
 		found.resources = append(found.resources, objects...)
 	}
 
-	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
+	for _, cl := range in.objectsOf[*cephv1.CephCluster]("") {
 		for _, name := range []string{"rook-ceph-mgr", "rook-ceph-exporter"} {
 			monitor, err := lookupKind(ctx, c, "monitoring.coreos.com/v1", "ServiceMonitor", kit.Key{Namespace: cl.Namespace, Name: name})
 			if err != nil {

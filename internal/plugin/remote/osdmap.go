@@ -34,7 +34,7 @@ func (s session) OSDMap(namespace string, result *osd.HeldReplies) error {
 
 // OSDMap returns the OSD map of the cluster in a namespace, for a report. A check before a change needs osd.Client.Dump.
 func (c *Client) OSDMap(ctx context.Context, namespace string) (OSDMap, error) {
-	replies, err := call[osd.HeldReplies](ctx, c, "OSDMap", namespace)
+	replies, err := c.call[osd.HeldReplies](ctx, "OSDMap", namespace)
 	if err != nil {
 		return OSDMap{}, err
 	}
@@ -78,5 +78,5 @@ func (s session) AwaitOSDMap(namespace string, _ *bool) error {
 func (c *Client) AwaitOSDMap(ctx context.Context, namespace string) {
 	ctx, cancel := context.WithTimeout(ctx, longestDump)
 	defer cancel()
-	_, _ = call[bool](ctx, c, "AwaitOSDMap", namespace)
+	_, _ = c.call[bool](ctx, "AwaitOSDMap", namespace)
 }

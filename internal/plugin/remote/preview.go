@@ -86,5 +86,5 @@ func (s session) Preview(objects []json.RawMessage, result *Preview) (err error)
 
 // Preview asks what the operator would do if the API server held these complete objects.
 func (c *Client) Preview(ctx context.Context, objects []json.RawMessage) (Preview, error) {
-	return call[Preview](ctx, c, "Preview", objects)
+	return c.call[Preview](ctx, "Preview", objects)
 }

@@ -188,7 +188,7 @@ func (s session) Images(namespace string, result *[]images.Usage) error {
 
 // Images returns the usage of all RBD images of the cluster in a namespace.
 func (c *Client) Images(ctx context.Context, namespace string) ([]images.Usage, error) {
-	return call[[]images.Usage](ctx, c, "Images", namespace)
+	return c.call[[]images.Usage](ctx, "Images", namespace)
 }
 
 // JournalCall names a CephFS volume of the cluster in Namespace, and its CSI journal.
@@ -215,7 +215,7 @@ func (s session) BackingSnapshot(call JournalCall, result *journal.Snapshot) err
 
 // BackingSnapshot has the operator look up, in the CSI journal, the snapshot that backs a CephFS volume.
 func (c *Client) BackingSnapshot(ctx context.Context, volume JournalCall) (journal.Snapshot, error) {
-	return call[journal.Snapshot](ctx, c, "BackingSnapshot", volume)
+	return c.call[journal.Snapshot](ctx, "BackingSnapshot", volume)
 }
 
 // VolumesCall selects volumes of the cluster in Namespace.
@@ -236,7 +236,7 @@ func (s session) Volumes(call VolumesCall, result *[]provisioned.Volume) error {
 
 // Volumes has the operator list the volumes that the CSI drivers have recorded in Ceph; see provisioned.List.
 func (c *Client) Volumes(ctx context.Context, namespace string, q provisioned.Query) ([]provisioned.Volume, error) {
-	return call[[]provisioned.Volume](ctx, c, "Volumes", VolumesCall{namespace, q})
+	return c.call[[]provisioned.Volume](ctx, "Volumes", VolumesCall{namespace, q})
 }
 
 // Relay copies between a socket and the given streams until either side ends.
@@ -276,7 +276,7 @@ func Connect(ctx context.Context, relay func(in io.Reader, out io.Writer) error)
 	}()
 
 	c := &Client{jsonrpc.NewClient(stream{replies, requests, func() {}})}
-	_, err := call[bool](ctx, c, "Ping", true)
+	_, err := c.call[bool](ctx, "Ping", true)
 	if errors.Is(err, rpc.ErrShutdown) {
 		// The relay has already ended. A read from its closed pipe returns the error that says why.
 		_, err = replies.Read(nil)
@@ -292,7 +292,7 @@ func Connect(ctx context.Context, relay func(in io.Reader, out io.Writer) error)
 func (c *Client) Close() { _ = c.rpc.Close() }
 
 // call calls a method of the operator's session, and returns early if ctx ends.
-func call[T any](ctx context.Context, c *Client, method string, args any) (zero T, _ error) {
+func (c *Client) call[T any](ctx context.Context, method string, args any) (zero T, _ error) {
 	var reply T
 	done := make(chan error, 1)
 	go func() { done <- c.rpc.Call("Operator."+method, args, &reply) }()
@@ -312,7 +312,7 @@ func (c *Client) Ceph(namespace string) ceph.Commander {
 			return ceph.Reply{}, err
 		}
 
-		r, err := call[CephResult](ctx, c, "Ceph", CephCall{namespace, cmd.Prefix, to, wire, cmd.In, cmd.ReadOnly, cmd.Timeout})
+		r, err := c.call[CephResult](ctx, "Ceph", CephCall{namespace, cmd.Prefix, to, wire, cmd.In, cmd.ReadOnly, cmd.Timeout})
 		switch {
 		case err != nil:
 			return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: err}

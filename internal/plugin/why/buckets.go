@@ -13,7 +13,7 @@ import (
 // finding is nil unless a read has failed.
 func (q *inquiry) objectBucket(claim client.ObjectKey) (_ *bucketv1alpha1.ObjectBucket, readFailure *Finding) {
 	for _, name := range bucketnames.ObjectBuckets(claim) {
-		ob, read := getOnce[bucketv1alpha1.ObjectBucket](q, "ObjectBucket", name)
+		ob, read := q.getOnce[bucketv1alpha1.ObjectBucket]("ObjectBucket", name)
 		if read.absent {
 			continue
 		}

@@ -261,7 +261,7 @@ type outage struct {
 // is marked down only after 15 minutes. In a large cluster that needs nearly all OSDs to fail, so the first maxListed
 // Deployments are enough to show it.
 func (q *inquiry) outage(namespace, kind string) outage {
-	return memoized(q, "outage "+namespace+"/"+kind, func() (o outage) {
+	return q.memoized("outage "+namespace+"/"+kind, func() (o outage) {
 		var list appsv1.DeploymentList
 		q.list(&o.readFailure, &list, client.InNamespace(namespace), client.MatchingLabels{"app": "rook-ceph-" + kind}, client.Limit(maxListed))
 		if list.Continue != "" && q.ceph(namespace).failure != nil {
@@ -490,7 +490,7 @@ func (q *inquiry) unreachableRemedy(namespace, kind string, pod *corev1.Pod) adv
 // markWeightless completes f for an OSD whose CRUSH weight is 0. The usual weight is the size in TiB.
 func (q *inquiry) markWeightless(f *Finding, namespace string, id int) {
 	f.is(Warning, "has the CRUSH weight 0, so it gets no data")
-	usage := memoized(q, "osd df "+namespace, func() []osd.NodeUsage {
+	usage := q.memoized("osd df "+namespace, func() []osd.NodeUsage {
 		df, err := osd.New(q.ceph(namespace).commander).DF(q.ctx)
 		if err != nil {
 			f.needs(newFinding("sizes of the OSDs").is(Unknown, "%v", err))
@@ -508,7 +508,7 @@ func (q *inquiry) markWeightless(f *Finding, namespace string, id int) {
 
 // movedMons returns the operator's report of mons whose nodes have new addresses, or nil.
 func (q *inquiry) movedMons(namespace string) *Finding {
-	return memoized(q, "moved mons "+namespace, func() *Finding {
+	return q.memoized("moved mons "+namespace, func() *Finding {
 		cl := q.cephCluster(namespace)
 		if r := plugin.FindReport(cl, names.ComponentMon); r != nil && r.Reason == "MonAddressChanged" {
 			return reportedProblem(cl, *r)

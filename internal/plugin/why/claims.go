@@ -79,7 +79,7 @@ func (q *inquiry) stuckStarting(p *corev1.Pod) bool {
 
 // podsUsing returns the pods that name a PVC, including those that have ended.
 func (q *inquiry) podsUsing(f *Finding, namespace, pvc string) (users []*corev1.Pod) {
-	all := memoized(q, "all pods "+namespace, func() (found podList) {
+	all := q.memoized("all pods "+namespace, func() (found podList) {
 		var list corev1.PodList
 		q.list(&found.readFailure, &list, client.InNamespace(namespace), kube.WithEndedPods{})
 		for i := range list.Items {

@@ -24,7 +24,7 @@ import (
 
 // cluster explains the CephCluster of a namespace: the operator's reports and Ceph's health checks.
 func (q *inquiry) cluster(namespace string) *Finding {
-	return memoized(q, "cluster "+namespace, func() *Finding {
+	return q.memoized("cluster "+namespace, func() *Finding {
 		cl := q.cephCluster(namespace)
 		if cl == nil {
 			return newFinding("CephCluster").is(Unknown, "found none in namespace %s", namespace)
@@ -138,7 +138,7 @@ type resourceList struct {
 // resourcesOf lists the resources of some kinds in a namespace.
 func (q *inquiry) resourcesOf(namespace string, kinds ...string) (all resourceList) {
 	for _, kind := range kinds {
-		ofKind := memoized(q, "resources "+namespace+"/"+kind, func() (found resourceList) {
+		ofKind := q.memoized("resources "+namespace+"/"+kind, func() (found resourceList) {
 			gvk, _ := kindOf(q.Plugin, kind)
 			var list unstructured.UnstructuredList
 			list.SetGroupVersionKind(gvk.GroupVersion().WithKind(kind + "List"))

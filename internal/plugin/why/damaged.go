@@ -107,7 +107,7 @@ func (q *inquiry) log(pod *corev1.Pod, container string, previous bool, lines in
 		return ""
 	}
 
-	return memoized(q, fmt.Sprintln("log", pod.Namespace, pod.Name, container, previous, lines), func() string {
+	return q.memoized(fmt.Sprintln("log", pod.Namespace, pod.Name, container, previous, lines), func() string {
 		stream, err := q.Logs(q.ctx, pod, &corev1.PodLogOptions{
 			Container:  container,
 			Previous:   previous,

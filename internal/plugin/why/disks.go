@@ -88,7 +88,7 @@ func (n nodeDisks) hasOSD() bool {
 
 // deviceReports returns what each node has reported about its disks, ordered by the names of the reports.
 func (q *inquiry) deviceReports(namespace string) []nodeDisks {
-	return memoized(q, "device reports "+namespace, func() (all []nodeDisks) {
+	return q.memoized("device reports "+namespace, func() (all []nodeDisks) {
 		byName, err := reports.StatusMaps(q.ctx, q.Client, namespace)
 		if err != nil {
 			return []nodeDisks{{readFailure: newFinding("device reports").is(Unknown, "%v", err)}}

@@ -42,7 +42,7 @@ func (q *inquiry) lostNodes(cl *cephv1.CephCluster) []*Finding {
 // lostNode explains a node that is in the status.lostNodes of a cluster, or returns nil. If the caller may not
 // list all clusters, it looks only at that of the selected namespace.
 func (q *inquiry) lostNode(name string) *Finding {
-	clusters := memoized(q, "cephclusters", func() []cephv1.CephCluster {
+	clusters := q.memoized("cephclusters", func() []cephv1.CephCluster {
 		var all cephv1.CephClusterList
 		if q.Client.List(q.ctx, &all) == nil {
 			return all.Items
@@ -67,7 +67,7 @@ func (q *inquiry) attachments(v volume, pv *corev1.PersistentVolume) []*Finding 
 		byVolume map[string][]*storagev1.VolumeAttachment
 		err      error
 	}
-	attached := memoized(q, "attachments", func() index {
+	attached := q.memoized("attachments", func() index {
 		byVolume := map[string][]*storagev1.VolumeAttachment{}
 		err := kube.Each(q.ctx, q.Client, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
 			name := ptr.Deref(a.Spec.Source.PersistentVolumeName, "")

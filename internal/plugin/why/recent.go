@@ -46,7 +46,7 @@ type podList struct {
 // livePods lists the pods that match a label selector and are not being deleted. A selector with an invalid name matches
 // none.
 func (q *inquiry) livePods(namespace, selector string) podList {
-	return memoized(q, "pods "+namespace+" "+selector, func() (found podList) {
+	return q.memoized("pods "+namespace+" "+selector, func() (found podList) {
 		parsed, err := labels.Parse(selector)
 		if err != nil {
 			return found
@@ -165,7 +165,7 @@ func ifItReturns(remedy advice.Text) advice.Text {
 // recentOSDPods returns the pods of the OSDs that were marked down lately. Every restart of an OSD does that.
 func (q *inquiry) recentOSDPods(namespace string) podList {
 	// Every pool asks for this, and a large cluster has thousands of histories.
-	return memoized(q, "recent OSD pods "+namespace, func() podList {
+	return q.memoized("recent OSD pods "+namespace, func() podList {
 		recent := slices.DeleteFunc(slices.Clone(q.ceph(namespace).osdMap.Histories), func(h osd.History) bool {
 			return q.Now().Sub(h.MarkedDown()) > recentPast
 		})

@@ -32,7 +32,7 @@ func awaitsCluster(reason string) bool {
 
 // cephCluster returns the cluster of a namespace, or nil if there is none or it is unreadable.
 func (q *inquiry) cephCluster(namespace string) *cephv1.CephCluster {
-	return memoized(q, "cephcluster "+namespace, func() *cephv1.CephCluster {
+	return q.memoized("cephcluster "+namespace, func() *cephv1.CephCluster {
 		cluster, _ := q.Cluster(q.ctx, plugin.Target{Namespace: namespace, Explicit: true, Name: q.target.Name})
 		return cluster
 	})

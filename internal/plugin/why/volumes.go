@@ -96,10 +96,10 @@ func (q *inquiry) volumeOfPVC(pvc *corev1.PersistentVolumeClaim) (v volume) {
 
 // getOnce is inquiry.get with a cache, for a cluster-scoped object that several findings need. The object is nil unless it
 // was found. Each call returns its own copy of the finding.
-func getOnce[T any, P interface {
+func (q *inquiry) getOnce[T any, P interface {
 	*T
 	client.Object
-}](q *inquiry, kind, name string) (P, *Finding) {
+}](kind, name string) (P, *Finding) {
 	type result struct {
 		object P
 		read   Finding
@@ -108,7 +108,7 @@ func getOnce[T any, P interface {
 		return nil, newFinding(kind).is(Unknown, "none is named")
 	}
 
-	r := memoized(q, kind+" "+name, func() result {
+	r := q.memoized(kind+" "+name, func() result {
 		object := P(new(T))
 		f, found := q.get(kind, "", name, object)
 		if !found {
@@ -120,11 +120,11 @@ func getOnce[T any, P interface {
 }
 
 func (q *inquiry) persistentVolume(name string) (*corev1.PersistentVolume, *Finding) {
-	return getOnce[corev1.PersistentVolume](q, "PersistentVolume", name)
+	return q.getOnce[corev1.PersistentVolume]("PersistentVolume", name)
 }
 
 func (q *inquiry) storageClass(name string) (*storagev1.StorageClass, *Finding) {
-	return getOnce[storagev1.StorageClass](q, "StorageClass", name)
+	return q.getOnce[storagev1.StorageClass]("StorageClass", name)
 }
 
 // awaitsDeletion reports whether a volume's PVC is gone, and the driver is yet to delete its data.
@@ -183,7 +183,7 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 
 // class explains a StorageClass: its parameters, its driver, its Secrets and the storage that it names.
 func (q *inquiry) class(name string) *Finding {
-	return memoized(q, "class "+name, func() *Finding {
+	return q.memoized("class "+name, func() *Finding {
 		sc, f := q.storageClass(name)
 		if f.absent {
 			f.replaceRemedy("create the StorageClass, or recreate the claim with one that exists: kubectl get storageclasses")
@@ -371,7 +371,7 @@ type driverList struct {
 }
 
 func (q *inquiry) drivers() driverList {
-	return memoized(q, "drivers", func() (all driverList) {
+	return q.memoized("drivers", func() (all driverList) {
 		q.list(&all.readFailure, &all.DriverList)
 		return all
 	})
@@ -463,7 +463,7 @@ func (q *inquiry) registered(f *Finding, driver, node string) bool {
 		drivers     map[[2]string]bool
 		readFailure Finding
 	}
-	all := memoized(q, "csinodes", func() index {
+	all := q.memoized("csinodes", func() index {
 		found := index{drivers: map[[2]string]bool{}}
 		var list storagev1.CSINodeList
 		q.list(&found.readFailure, &list)

@@ -67,7 +67,7 @@ func (q *inquiry) end() {
 }
 
 // memoized calls compute only the first time that an inquiry uses this key, and returns that result ever after.
-func memoized[T any](q *inquiry, key string, compute func() T) T {
+func (q *inquiry) memoized[T any](key string, compute func() T) T {
 	if _, ok := q.cache[key]; !ok {
 		q.cache[key] = compute()
 	}

@@ -95,7 +95,7 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 
 	// The node is cordoned, so the question is what holds up its drain.
 	for _, pod := range pods.Items {
-		budgets := memoized(q, "budgets "+pod.Namespace, func() (list policyv1.PodDisruptionBudgetList) {
+		budgets := q.memoized("budgets "+pod.Namespace, func() (list policyv1.PodDisruptionBudgetList) {
 			q.list(f, &list, client.InNamespace(pod.Namespace))
 			return list
 		})
@@ -415,7 +415,7 @@ func untoleratedTaint(node *corev1.Node, pod *corev1.Pod) *Finding {
 
 // deployment explains whether a Deployment has all its pods, and whether they have its latest template.
 func (q *inquiry) deployment(namespace, name string) *Finding {
-	return memoized(q, "deployment "+namespace+"/"+name, func() *Finding {
+	return q.memoized("deployment "+namespace+"/"+name, func() *Finding {
 		var d appsv1.Deployment
 		f, found := q.get("Deployment", namespace, name, &d)
 		want := ptr.Deref(d.Spec.Replicas, 1)

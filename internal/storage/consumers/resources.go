@@ -16,24 +16,24 @@ const rootPool = ".rgw.root"
 // visitResources passes each resource of the cluster that uses pools or filesystems to visit.
 func (r Resolver) visitResources(ctx context.Context, visit func(kit.Object, ...Place)) error {
 	return cmp.Or(
-		each(ctx, r, &cephv1.CephObjectStore{}, visit, storePlaces),
-		each(ctx, r, &cephv1.CephObjectZone{}, visit, func(z *cephv1.CephObjectZone) []Place {
+		r.each(ctx, &cephv1.CephObjectStore{}, visit, storePlaces),
+		r.each(ctx, &cephv1.CephObjectZone{}, visit, func(z *cephv1.CephObjectZone) []Place {
 			return zonePlaces(z.Name, &z.Spec.SharedPools)
 		}),
-		each(ctx, r, &cephv1.CephObjectRealm{}, visit, func(*cephv1.CephObjectRealm) []Place { return []Place{Pool(rootPool)} }),
-		each(ctx, r, &cephv1.CephNFS{}, visit, nfsPlaces),
-		each(ctx, r, &cephv1.CephNVMeOFGateway{}, visit, func(gw *cephv1.CephNVMeOFGateway) []Place {
+		r.each(ctx, &cephv1.CephObjectRealm{}, visit, func(*cephv1.CephObjectRealm) []Place { return []Place{Pool(rootPool)} }),
+		r.each(ctx, &cephv1.CephNFS{}, visit, nfsPlaces),
+		r.each(ctx, &cephv1.CephNVMeOFGateway{}, visit, func(gw *cephv1.CephNVMeOFGateway) []Place {
 			return []Place{Pool(gw.PoolName())}
 		}),
-		each(ctx, r, &cephv1.CephFilesystemSubVolumeGroup{}, visit, func(g *cephv1.CephFilesystemSubVolumeGroup) []Place {
+		r.each(ctx, &cephv1.CephFilesystemSubVolumeGroup{}, visit, func(g *cephv1.CephFilesystemSubVolumeGroup) []Place {
 			return []Place{Filesystem(g.Spec.FilesystemName)}
 		}),
 	)
 }
 
 // each calls visit for every resource of a kind in the cluster's namespace, with the places that placesOf returns for it.
-func each[T kit.Object](ctx context.Context, resolver Resolver, kind T, visit func(kit.Object, ...Place), placesOf func(T) []Place) error {
-	objs, err := list(ctx, resolver.Live, resolver.Namespace, kind)
+func (r Resolver) each[T kit.Object](ctx context.Context, kind T, visit func(kit.Object, ...Place), placesOf func(T) []Place) error {
+	objs, err := list(ctx, r.Live, r.Namespace, kind)
 	for _, obj := range objs {
 		visit(obj, placesOf(obj)...)
 	}

@@ -2,7 +2,6 @@ package cephtest
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"testing"

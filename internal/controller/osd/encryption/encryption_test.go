@@ -109,7 +109,7 @@ func TestKeysOutliveEverythingUnlessDiscarded(t *testing.T) {
 	play(t, kms.Vault, createPVC0, func(w *world) { w.discardWhilePVCChanges("0") }, func(w *world) {
 		w.remove(osd0(), pvc0(), &cephv1.CephCluster{ObjectMeta: meta(clusterName)}, &corev1.Secret{ObjectMeta: meta("credential")})
 	}, func(w *world) {
-		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { s.Annotations[names.DiscardKeyAnnotation] = "yes" })
+		w.edit(osdkey.SecretName("0"), func(s *corev1.Secret) { s.Annotations[names.DiscardKeyAnnotation] = "yes" })
 	}, func(w *world) {
 		w.want(len(w.kmsKeys) == 1 && w.secret("0").Labels[names.KeyStateLabel] == osdkey.Orphaned, "Secret = %v, want it Orphaned, and its key in the KMS", w.secret("0"))
 		w.must(w.client.Create(w.t.Context(), pvc0())) // without labels, as when it was preserved
@@ -149,10 +149,10 @@ func TestKMSProblems(t *testing.T) {
 	}, func(w *world) {
 		w.expectStatus(reasonUnavailable, "PVC 0: vault https://vault: the token has expired")
 		w.want(w.blocked("0"), "the OSD may be restarted")
-		edit(w, "credential", func(s *corev1.Secret) { s.Data = credential(w.token) })
+		w.edit("credential", func(s *corev1.Secret) { s.Data = credential(w.token) })
 	}, func(w *world) {
 		expectRotated(w)
-		edit(w, "credential", func(s *corev1.Secret) { s.Data = credential("typo") })
+		w.edit("credential", func(s *corev1.Secret) { s.Data = credential("typo") })
 	}, func(w *world) {
 		w.expectStatus(reasonRefused, "expired")
 		w.want(!w.blocked("0"), "the working token was replaced")
@@ -179,7 +179,7 @@ func TestLostKeyIsNotRegenerated(t *testing.T) {
 	}, func(w *world) {
 		w.expectStatus(reasonSecret, "finalizer")
 		w.kmsKeys = nil
-		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { s.Finalizers = nil })
+		w.edit(osdkey.SecretName("0"), func(s *corev1.Secret) { s.Finalizers = nil })
 	}, func(w *world) {
 		w.expectStatus(reasonNotFound, "PVC 0")
 		w.kmsKeys = append(w.kmsKeys, saved)
@@ -213,7 +213,7 @@ func TestFailedRotationIsRetried(t *testing.T) {
 	}, func(w *world) {
 		w.expectStatus(reasonRotation, "Job rook-ceph-osd-key-rotation-0-")
 		w.jobsFail = false
-		edit(w, clusterName, func(cl *cephv1.CephCluster) { cl.Spec.Security.KeyRotation.Enabled = false })
+		w.edit(clusterName, func(cl *cephv1.CephCluster) { cl.Spec.Security.KeyRotation.Enabled = false })
 	}, idle, idle, expectRotated)
 }
 
@@ -252,7 +252,7 @@ func TestAdoptFromRook(t *testing.T) {
 				if w.kmsKeys = []storedKey{{service: serviceOf(provider), name: "0", id: inSecret, value: key}}; inSecret != "" {
 					s := &corev1.Secret{ObjectMeta: meta(osdkey.SecretName("0")), Data: map[string][]byte{"dmcrypt-key": []byte(inSecret)}}
 					s.Labels, w.kmsKeys[0].name = map[string]string{"pvc_name": "0"}, ""
-					edit(w, clusterName, func(cl *cephv1.CephCluster) {
+					w.edit(clusterName, func(cl *cephv1.CephCluster) {
 						s.OwnerReferences = []metav1.OwnerReference{{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: clusterName, UID: cl.UID}}
 					})
 					w.must(w.client.Create(ctx, s))
@@ -288,7 +288,7 @@ func TestKeyStaysInTheSecretThatRookPodMounts(t *testing.T) {
 func TestAdoptionUsesTheKeyThatRookPodUses(t *testing.T) {
 	play(t, kms.Vault, func(w *world) {
 		w.addRookOSD("0", "rotated in Vault")
-		edit(w, spec.Name(0), func(d *appsv1.Deployment) { d.Spec.Template.Spec.InitContainers[0].Name = "encryption-kms-get-kek" })
+		w.edit(spec.Name(0), func(d *appsv1.Deployment) { d.Spec.Template.Spec.InitContainers[0].Name = "encryption-kms-get-kek" })
 		w.kmsKeys = []storedKey{{service: serviceOf(kms.Vault), name: "0", value: w.newestKey["0"]}}
 		w.restoreSecret("from before Vault")
 		createPVC0(w)
@@ -307,7 +307,7 @@ func (w *world) restoreSecret(key string) {
 func TestVolumeRestoredBeforeItsKey(t *testing.T) {
 	play(t, kms.Secrets, func(w *world) {
 		createPVC0(w)
-		edit(w, "0", func(c *corev1.PersistentVolumeClaim) { c.Spec.VolumeName = "restored" })
+		w.edit("0", func(c *corev1.PersistentVolumeClaim) { c.Spec.VolumeName = "restored" })
 	}, func(w *world) {
 		w.expectStatus(reasonNotFound, "PVC 0")
 		w.restoreSecret("from the backup")
@@ -333,7 +333,7 @@ func TestStuckCronJobDelaysOnlyItsOwnKey(t *testing.T) {
 
 // removeAndHold deletes a key's Secret, which another finalizer keeps from being recreated.
 func (w *world) removeAndHold(pvc string) {
-	edit(w, osdkey.SecretName(pvc), func(s *corev1.Secret) { s.Finalizers = append(s.Finalizers, "example.com/hold") })
+	w.edit(osdkey.SecretName(pvc), func(s *corev1.Secret) { s.Finalizers = append(s.Finalizers, "example.com/hold") })
 	w.remove(w.secret(pvc))
 }
 
@@ -386,7 +386,7 @@ func TestSettingsThatOnlyTheOperatorCanUse(t *testing.T) {
 func TestCloneLeavesTheKMSAlone(t *testing.T) {
 	clone := func(w *world) {
 		s := w.secret("0")
-		edit(w, s.Name, func(s *corev1.Secret) { s.Finalizers = nil })
+		w.edit(s.Name, func(s *corev1.Secret) { s.Finalizers = nil })
 		w.remove(w.secret("0"))
 		s.UID, s.ResourceVersion, s.ManagedFields = "", "", nil
 		w.must(w.client.Create(w.t.Context(), s))
@@ -402,7 +402,7 @@ func TestCloneLeavesTheKMSAlone(t *testing.T) {
 		w.want(len(w.kmsKeys) == 1 && w.kmsKeys[0].value == w.firstKey["0"] && w.secret("0") == nil, "the KMS holds %v; Secret %v", w.kmsKeys, w.secret("0"))
 	})
 	play(t, kms.Vault, createPVC0, clone, func(w *world) {
-		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, names.KeyOwnerAnnotation) })
+		w.edit(osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, names.KeyOwnerAnnotation) })
 	}, expectRotated)
 	play(t, kms.Secrets, createPVC0, clone, expectRotated)
 }
@@ -417,7 +417,7 @@ func TestCloneWithoutAnOwnerLeavesTheKMSAlone(t *testing.T) {
 		restore := []func(*world){func(w *world) {
 			w.addOSD("0", key, byRook)
 			if byRook { // the restored CephCluster has another UID, so backup tools drop the reference
-				edit(w, spec.Name(0), func(d *appsv1.Deployment) { d.OwnerReferences = nil })
+				w.edit(spec.Name(0), func(d *appsv1.Deployment) { d.OwnerReferences = nil })
 			}
 			w.kmsKeys = []storedKey{{service: serviceOf(kms.Vault), name: "0", value: key}}
 			createPVC0(w)
@@ -441,7 +441,7 @@ func TestCloneWithoutAnOwnerLeavesTheKMSAlone(t *testing.T) {
 				w.want(len(w.kmsKeys) == 1 && w.kmsKeys[0].value == key && w.secret("0") == nil, "the KMS holds %v", w.kmsKeys)
 			})...)
 			play(t, kms.Vault, append(restore, func(w *world) {
-				edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, names.KeyOwnerAnnotation) })
+				w.edit(osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, names.KeyOwnerAnnotation) })
 			}, func(w *world) {
 				expectRotated(w)
 				w.want(owned(w) == nil, "condition %+v", owned(w))

@@ -197,10 +197,10 @@ func (w *world) want(ok bool, format string, args ...any) {
 }
 
 // edit changes an object.
-func edit[T any, P interface {
+func (w *world) edit[T any, P interface {
 	*T
 	client.Object
-}](w *world, name string, f func(P)) {
+}](name string, f func(P)) {
 	obj := P(new(T))
 	w.must(w.client.Get(w.t.Context(), kit.Key{Namespace: ns, Name: name}, obj))
 	f(obj)
@@ -208,11 +208,11 @@ func edit[T any, P interface {
 }
 
 func (w *world) useKMS(provider string) {
-	edit(w, clusterName, func(cl *cephv1.CephCluster) { cl.Spec.Security.KeyManagementService = settingsOf(provider) })
+	w.edit(clusterName, func(cl *cephv1.CephCluster) { cl.Spec.Security.KeyManagementService = settingsOf(provider) })
 }
 
 func (w *world) schedule(schedule string) {
-	edit(w, clusterName, func(cl *cephv1.CephCluster) {
+	w.edit(clusterName, func(cl *cephv1.CephCluster) {
 		cl.Spec.Security.KeyRotation = cephv1.KeyRotationSpec{Enabled: true, Schedule: schedule}
 	})
 }
@@ -256,7 +256,7 @@ func (w *world) addPVC(pvc string) {
 
 // noticeRookObjects changes the spec, so that the controller reads Rook's objects again. It does not watch them.
 func (w *world) noticeRookObjects() {
-	edit(w, clusterName, func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1 })
+	w.edit(clusterName, func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1 })
 }
 
 func (w *world) addRookOSD(pvc, key string) { w.addOSD(pvc, key, true) }
@@ -295,7 +295,7 @@ func (w *world) tryDiscard(pvc string, stale bool) {
 	var claim corev1.PersistentVolumeClaim
 	w.must(w.client.Get(w.t.Context(), kit.Key{Namespace: ns, Name: pvc}, &claim))
 	if stale {
-		edit(w, pvc, func(c *corev1.PersistentVolumeClaim) { c.Spec.VolumeName = "bound-meanwhile" })
+		w.edit(pvc, func(c *corev1.PersistentVolumeClaim) { c.Spec.VolumeName = "bound-meanwhile" })
 	}
 	metav1.SetMetaDataLabel(&claim.ObjectMeta, "encrypted", "true")
 	err := kittest.Execute(w.t.Context(), w.client, osdkey.DeletePVC(&claim), nil)

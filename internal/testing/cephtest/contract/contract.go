@@ -63,7 +63,7 @@ func since20[T any](s *suite, before, tentacle T) T {
 }
 
 // pick returns what the suite's release is expected to answer.
-func pick[T any](s *suite, reef, tentacle T) T {
+func (s *suite) pick[T any](reef, tentacle T) T {
 	if s.reef {
 		return reef
 	}
@@ -72,7 +72,7 @@ func pick[T any](s *suite, reef, tentacle T) T {
 
 // disallowedLeaders is a key of the monmap, which Ceph 18 misspells.
 func (s *suite) disallowedLeaders() string {
-	return pick(s, "disallowed_leaders: ", "disallowed_leaders")
+	return s.pick("disallowed_leaders: ", "disallowed_leaders")
 }
 
 // Run runs the whole script.

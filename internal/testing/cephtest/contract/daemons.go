@@ -110,7 +110,7 @@ func (s *suite) mgr(t *testing.T) {
 	}
 	s.apply(t, syscall.ENOENT, mgr.EnableModule("contract_none", false))
 	s.apply(t, 0, mgr.EnableModule("balancer", false))
-	s.apply(t, pick(s, syscall.EINVAL, syscall.EPERM), mgr.DisableModule("balancer"))
+	s.apply(t, s.pick(syscall.EINVAL, syscall.EPERM), mgr.DisableModule("balancer"))
 	s.apply(t, 0, mgr.DisableModule("contract_none"))
 	s.read(t, ceph.ToMgr, ceph.Cmd("osd pool autoscale-status"))
 }
@@ -250,7 +250,7 @@ func (s *suite) auth(t *testing.T) {
 	s.refused(t, syscall.ENOENT, ceph.Cmd("auth get", "entity", e))
 	s.refused(t, syscall.ENOENT, ceph.Cmd("auth get-key", "entity", e))
 	s.refused(t, syscall.ENOENT, ceph.Cmd("auth caps", "entity", e, "caps", caps))
-	s.apply(t, pick(s, syscall.EINVAL, syscall.ENOENT), auth.Rotate(e, ""))
+	s.apply(t, s.pick(syscall.EINVAL, syscall.ENOENT), auth.Rotate(e, ""))
 	s.apply(t, 0, auth.Remove(e))
 	s.apply(t, syscall.EINVAL, auth.Create(e, auth.Caps{"mon": "nonsense caps"}, ""))
 	s.refused(t, syscall.EINVAL, ceph.Cmd("auth get-or-create", "entity", e, "caps", []string{"mon"}))

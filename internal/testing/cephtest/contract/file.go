@@ -79,8 +79,8 @@ func (s *suite) nfs(t *testing.T) {
 	rival.ID, missing.Path = 1, "/none"
 	s.apply(t, 0, e.Apply())
 	s.apply(t, syscall.EINVAL, rival.Apply())
-	s.apply(t, pick(s, syscall.EAGAIN, syscall.ENOENT), missing.Apply()) // Ceph 18 stores it, and then fails to restart the servers
-	s.apply(t, pick(s, syscall.EAGAIN, 0), e.Apply())
+	s.apply(t, s.pick(syscall.EAGAIN, syscall.ENOENT), missing.Apply()) // Ceph 18 stores it, and then fails to restart the servers
+	s.apply(t, s.pick(syscall.EAGAIN, 0), e.Apply())
 	listed, err := g.Exports(ctx, s.c)
 	if err != nil || len(listed) != 1 || listed[0].HasOwnUser() != s.reef {
 		t.Fatalf("exports: %v, %v", listed, err)
@@ -169,7 +169,7 @@ func (s *suite) fsSchedules(t *testing.T) {
 	s.apply(t, syscall.ENOENT, r.Add(mdsFS, "/a"), fs.Schedule{FS: mdsFS, Path: "/a", Interval: "5m"}.Add())
 	s.apply(t, 0, want.Add(), r.Add(mdsFS, "/a"))
 	s.apply(t, syscall.EEXIST, want.Add())
-	s.apply(t, pick(s, syscall.ENOENT, syscall.EIO), r.Add(mdsFS, "/a"))
+	s.apply(t, s.pick(syscall.ENOENT, syscall.EIO), r.Add(mdsFS, "/a"))
 	s.apply(t, syscall.ENOENT, fs.Retention{"h": 1}.Remove(mdsFS, "/a"))
 	have, err := fs.Schedules(t.Context(), s.c, mdsFS, "/a")
 	if err != nil || len(have) != 1 || !want.Matches(have[0].Schedule) || !have[0].Active || !maps.Equal(have[0].Retention, r) {

@@ -125,7 +125,7 @@ func (s *suite) flags(t *testing.T, ids []int) {
 	rel, _ := s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).at("require_osd_release").(string)
 	s.apply(t, 0, osd.RequireRelease(rel))
 	if !s.squid {
-		s.apply(t, pick(s, syscall.EINVAL, syscall.EPERM), osd.RequireRelease("squid"))
+		s.apply(t, s.pick(syscall.EINVAL, syscall.EPERM), osd.RequireRelease("squid"))
 	}
 
 	s.apply(t, syscall.EINVAL, osd.RequireClient("contract"))

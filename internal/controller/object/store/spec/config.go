@@ -146,7 +146,7 @@ func (r *resolver) set(field, name string, value any) {
 	r.Options[Option(r.store, name)] = option
 }
 
-func setIfPresent[T any](r *resolver, field, name string, value *T) {
+func (r *resolver) setIfPresent[T any](field, name string, value *T) {
 	if value != nil {
 		r.set(field, name, *value)
 	}
@@ -204,12 +204,12 @@ func (r *resolver) protocols() {
 	}
 
 	if s3 := r.store.Spec.Protocols.S3; s3 != nil {
-		setIfPresent(r, "spec.protocols.s3.authUseKeystone", "rgw_s3_auth_use_keystone", s3.AuthUseKeystone)
+		r.setIfPresent("spec.protocols.s3.authUseKeystone", "rgw_s3_auth_use_keystone", s3.AuthUseKeystone)
 	}
 	if swift := r.store.Spec.Protocols.Swift; swift != nil {
-		setIfPresent(r, "spec.protocols.swift.accountInUrl", "rgw_swift_account_in_url", swift.AccountInUrl)
-		setIfPresent(r, "spec.protocols.swift.urlPrefix", "rgw_swift_url_prefix", swift.UrlPrefix)
-		setIfPresent(r, "spec.protocols.swift.versioningEnabled", "rgw_swift_versioning_enabled", swift.VersioningEnabled)
+		r.setIfPresent("spec.protocols.swift.accountInUrl", "rgw_swift_account_in_url", swift.AccountInUrl)
+		r.setIfPresent("spec.protocols.swift.urlPrefix", "rgw_swift_url_prefix", swift.UrlPrefix)
+		r.setIfPresent("spec.protocols.swift.versioningEnabled", "rgw_swift_versioning_enabled", swift.VersioningEnabled)
 	}
 }
 

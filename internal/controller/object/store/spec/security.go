@@ -156,7 +156,7 @@ func (r *resolver) keystone() {
 	}
 	r.set(prefix+"url", "rgw_keystone_url", address)
 	r.set(prefix+"acceptedRoles", "rgw_keystone_accepted_roles", strings.Join(keystone.AcceptedRoles, ","))
-	setIfPresent(r, prefix+"tokenCacheSize", "rgw_keystone_token_cache_size", keystone.TokenCacheSize)
+	r.setIfPresent(prefix+"tokenCacheSize", "rgw_keystone_token_cache_size", keystone.TokenCacheSize)
 
 	tenants := strings.ToLower(string(keystone.ImplicitTenants))
 	if slices.Contains([]string{"true", "false", "swift", "s3"}, tenants) {

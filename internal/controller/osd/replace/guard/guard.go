@@ -136,9 +136,9 @@ func unmet(format string, args ...any) error {
 }
 
 // lookup reads an object of the OSD's namespace from the API server.
-func lookup[T any, P interface {
+func (l *live) lookup[T any, P interface {
 	*T
 	client.Object
-}](ctx context.Context, target *live, name string) (P, error) {
-	return kube.Lookup[T, P](ctx, target.access.Live, client.ObjectKey{Namespace: target.Namespace, Name: name})
+}](ctx context.Context, name string) (P, error) {
+	return kube.Lookup[T, P](ctx, l.access.Live, client.ObjectKey{Namespace: l.Namespace, Name: name})
 }

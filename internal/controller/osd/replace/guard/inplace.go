@@ -64,11 +64,11 @@ func newDiskThere(ctx context.Context, target *live) error {
 
 // currentReport returns the node's device report, unless its disks may have changed since.
 func currentReport(ctx context.Context, target *live) (*corev1.ConfigMap, error) {
-	report, err := lookup[corev1.ConfigMap](ctx, target, spec.StatusMap(target.Node))
+	report, err := target.lookup[corev1.ConfigMap](ctx, spec.StatusMap(target.Node))
 	if err != nil {
 		return nil, err
 	}
-	watch, err := lookup[batchv1.Job](ctx, target, spec.WatchName(target.Node))
+	watch, err := target.lookup[batchv1.Job](ctx, spec.WatchName(target.Node))
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func newPVCsChecked(ctx context.Context, target *live, old wire.OSD) error {
 		return unmet("osd.%d has no new PVC", target.ID)
 	}
 
-	job, err := lookup[batchv1.Job](ctx, target, spec.JobName(successor.Volumes.Data))
+	job, err := target.lookup[batchv1.Job](ctx, spec.JobName(successor.Volumes.Data))
 	if err != nil {
 		return err
 	}
@@ -320,7 +320,7 @@ func whyNotServed(group pg.PG, upFrom map[int]int, lastFailure int) string {
 // An OSD on PVCs needs no such finding, because its old PVCs are kept.
 func lossAccepted(ctx context.Context, target *live, members []cephosd.OSD) error {
 	for _, member := range members {
-		deployment, err := lookup[appsv1.Deployment](ctx, target, spec.Name(member.ID))
+		deployment, err := target.lookup[appsv1.Deployment](ctx, spec.Name(member.ID))
 		if err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ import (
 
 // sameDeployment checks that the Deployment has not been deleted or recreated, and keeps it in target for the other checks.
 func sameDeployment(ctx context.Context, target *live) error {
-	deployment, err := lookup[appsv1.Deployment](ctx, target, target.Name)
+	deployment, err := target.lookup[appsv1.Deployment](ctx, target.Name)
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func noPodOf(ctx context.Context, target *live, id int) error {
 
 // succeededCloseJob returns the Job with which the node has just confirmed that no dm-crypt mapping is open.
 func succeededCloseJob(ctx context.Context, target *live) (*batchv1.Job, error) {
-	job, err := lookup[batchv1.Job](ctx, target, spec.CloseName(target.ID))
+	job, err := target.lookup[batchv1.Job](ctx, spec.CloseName(target.ID))
 	if err != nil {
 		return nil, err
 	}
@@ -203,7 +203,7 @@ func deviceLost(ctx context.Context, target *live) error {
 
 // noScan checks that no device scan, which could take a blank disk, runs on the node.
 func noScan(ctx context.Context, target *live) error {
-	job, err := lookup[batchv1.Job](ctx, target, spec.JobName(target.Node))
+	job, err := target.lookup[batchv1.Job](ctx, spec.JobName(target.Node))
 	if err != nil {
 		return err
 	}
@@ -216,7 +216,7 @@ func noScan(ctx context.Context, target *live) error {
 
 // noPrepareJob checks that the OSD has no prepare Job, or only the ended one that the planner has seen.
 func noPrepareJob(ctx context.Context, target *live) error {
-	job, err := lookup[batchv1.Job](ctx, target, spec.MakeName(target.ID))
+	job, err := target.lookup[batchv1.Job](ctx, spec.MakeName(target.ID))
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ func siblingsDestroyed(ctx context.Context, target *live) error {
 // replaced in place, it must be out too.
 func siblingsStopped(ctx context.Context, target *live) error {
 	return eachSibling(ctx, target, func(sibling cephosd.OSD) error {
-		deployment, err := lookup[appsv1.Deployment](ctx, target, spec.Name(sibling.ID))
+		deployment, err := target.lookup[appsv1.Deployment](ctx, spec.Name(sibling.ID))
 		if err != nil {
 			return err
 		}
