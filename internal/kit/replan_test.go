@@ -43,7 +43,7 @@ func (s *sweeper) Observe(ctx context.Context, _ *corev1.ConfigMap) (users int, 
 	}
 
 	inSecret, getErr := kube.Get(ctx, s.cache, key("ns", "user"), &corev1.Secret{})
-	usedInCeph, cephErr := s.Recent.Shared(ctx, "in use", func(context.Context, ceph.Commander) (bool, error) { return s.usedInCeph, nil })
+	usedInCeph, cephErr := s.ceph.Shared(ctx, "in use", func(context.Context, ceph.Commander) (bool, error) { return s.usedInCeph, nil })
 	usedInMemo, memoErr := kit.Unwatched(ctx, "in use", func() (bool, error) { return s.usedInMemo, nil })
 	if inSecret || usedInCeph || usedInMemo {
 		users++
