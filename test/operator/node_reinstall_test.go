@@ -96,6 +96,16 @@ func TestReinstalledNode(t *testing.T) {
 	}
 }
 
+// A spec in doubt creates no further OSD, but a running cluster must still be able to replace one.
+func TestDiskIsSwappedWhileTheSpecIsInDoubt(t *testing.T) {
+	r := newNodeRig(t, threeNodes{}, replaceSwappedDisks)
+	r.Edit(func(cl *cephv1.CephCluster) { cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "n1"}} })
+	r.cutOff()
+	r.swapDisks()
+	r.reinstall()
+	r.expectRebuilt()
+}
+
 // Without replaceSwappedDisks, the status names the command with which the user confirms the new disk.
 func TestReinstalledNodeNeedsOneCommandWithoutTheSetting(t *testing.T) {
 	r := newNodeRig(t, threeNodes{})

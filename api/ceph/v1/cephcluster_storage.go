@@ -11,7 +11,7 @@ const DefaultOSDMaxUpdatesInParallel = 20
 // StorageScopeSpec selects the host devices and PVCs used for OSDs. Deselecting a disk never
 // removes its OSD.
 type StorageScopeSpec struct {
-	// UseAllNodes uses every node that OSD placement allows. `nodes` is then ignored.
+	// UseAllNodes uses every node that OSD placement allows. Together with `nodes`, it creates no further OSD.
 	UseAllNodes bool `json:"useAllNodes,omitempty"`
 	// Nodes lists nodes by name, each with its own device selection.
 	//

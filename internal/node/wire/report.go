@@ -102,6 +102,7 @@ const (
 	MetadataOnly          DeviceReason = "MetadataOnly"          // named as metadataDevice
 	Held                  DeviceReason = "Held"                  // kept for a pending replacement
 	AwaitsConsent         DeviceReason = "AwaitsConsent"         // it was unused when the cluster was adopted
+	SpecInDoubt           DeviceReason = "SpecInDoubt"           // see Selection.Doubt
 	NotSelected           DeviceReason = "NotSelected"           // the spec does not select it
 	NotSelectedByName     DeviceReason = "NotSelectedByName"     // LVM and loop devices are used only by name
 	Unavailable           DeviceReason = "Unavailable"           // ceph-volume rejects it

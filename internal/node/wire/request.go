@@ -56,6 +56,8 @@ type Selection struct {
 	PathFilter string  `json:"pathFilter,omitempty"`
 	Named      []Named `json:"named,omitempty"`
 	Config     Config  `json:"config,omitzero"`
+	// Doubt says why the spec may not mean what it selects. No further device is then used, except to replace an OSD.
+	Doubt string `json:"doubt,omitempty"`
 }
 
 // Named is a device that the spec names.

@@ -79,8 +79,10 @@ func (r *Resolver) Nodes() Result {
 
 	nodes, problems := r.candidates()
 	result.Problems = problems
+	doubt := doubtAbout(&r.cluster.Storage)
 	for _, node := range nodes {
 		resolved := r.resolveNode(node)
+		resolved.request.Doubt = doubt
 		problems := slices.Concat(r.sharedHostname(node), resolved.problems)
 		for _, problem := range problems {
 			problem.Node = node.Name

@@ -46,15 +46,15 @@ func selectorMatrix() (rows []row) {
 
 var nodeRows = []row{
 	{
-		name:    "useAllNodes ignores the selector of an entry in nodes",
+		name:    "unlike in Rook, useAllNodes together with nodes takes no disk",
 		storage: "useAllNodes: true, deviceFilter: sdb, nodes: [{name: a, deviceFilter: sdc}]",
 		got:     taken,
-		want:    "sdb",
+		want:    "",
 	},
 	{
 		name:    "useAllNodes ignores the config of an entry in nodes",
 		storage: "$ALL, nodes: [{name: a, config: {deviceClass: fast}}]",
-		got:     created,
+		got:     func(w world) string { return describe(w.resolver.Nodes().Nodes[0].Selection.Config) },
 		want:    "",
 	},
 	{

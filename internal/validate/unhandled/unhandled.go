@@ -181,6 +181,8 @@ func checkStorage(s *cephv1.StorageScopeSpec, add adder) {
 	checkOSDConfig(s.Config, "spec.storage.config", add)
 	checkDevices(s.Devices, "spec.storage.devices", add)
 
+	add(s.UseAllNodes && len(s.Nodes) > 0, "spec.storage.nodes",
+		"useAllNodes overrides it, and no further OSD is created until you set useAllNodes to false or remove this list")
 	listed := map[string]bool{}
 	for i := range s.Nodes {
 		at := fmt.Sprintf("spec.storage.nodes[%d]", i)

@@ -101,6 +101,10 @@ func evaluateCompletedScan(cl *cephv1.CephCluster, observed Observed, node selec
 		return nodeBroken, "no OSD is created: " + node.Refused
 	}
 
+	if slices.ContainsFunc(report.Unused, func(d wire.Device) bool { return d.Reason == wire.SpecInDoubt }) {
+		return nodeBroken, "no further OSD is created: " + node.Selection.Doubt
+	}
+
 	if devices := withoutPulledDisks(report.Missing, observed.Slots[node.Name]); len(devices) > 0 {
 		field := "spec.storage.devices"
 		if node.Index >= 0 && len(cl.Spec.Storage.Nodes[node.Index].Devices) > 0 {

@@ -27,6 +27,7 @@ type Selection struct {
 	PathFilter *regexp.Regexp // on every path and link of the device
 	Named      []wire.Named
 	Config     wire.Config
+	Doubt      string
 }
 
 // Facts holds the inputs other than the devices and the user's selection.
@@ -110,10 +111,27 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 		verdicts = append(verdicts, verdict)
 	}
 
-	// These two rules can take back a decision to use a device, but never make one.
+	// These rules can take back a decision to use a device, but never make one.
 	verdicts = skipPartitionsForBatch(verdicts, devices)
 	verdicts = withholdWithoutConsent(verdicts, devices, sel, facts)
+	verdicts = withholdInDoubt(verdicts, sel.Doubt)
 	return append(verdicts, missing...)
+}
+
+// withholdInDoubt takes back every decision to use or wipe a device, if the selection is in doubt.
+func withholdInDoubt(verdicts []Verdict, doubt string) []Verdict {
+	if doubt == "" {
+		return verdicts
+	}
+
+	out := slices.Clone(verdicts)
+	for i, verdict := range verdicts {
+		out[i].Foreign = ""
+		if verdict.Use {
+			out[i] = Verdict{Device: verdict.Device, Ref: verdict.Ref, Reason: wire.SpecInDoubt, Message: doubt}
+		}
+	}
+	return out
 }
 
 // decide reports whether verdict.Device becomes an OSD with verdict.Config, and why. assigned maps the kernel name of each

@@ -26,7 +26,7 @@ func (e *FieldError) Unwrap() error { return e.Err }
 // Compile turns the text into a selection. The operator calls it before it
 // starts a Job, so that a bad pattern is a condition and not a failed pod.
 func Compile(text wire.Selection) (Selection, error) {
-	sel := Selection{UseAll: text.UseAll, Named: text.Named, Config: text.Config}
+	sel := Selection{UseAll: text.UseAll, Named: text.Named, Config: text.Config, Doubt: text.Doubt}
 	var err error
 	sel.Filter, err = pattern("deviceFilter", text.Filter)
 	if err != nil {
