@@ -339,7 +339,7 @@ spec:
                   managePodBudgets:
                     description: |-
                       ManagePodBudgets creates PodDisruptionBudgets that let one failure domain be drained at a
-                      time. Default: false; set it to true explicitly.
+                      time. Default: true, but false for a cluster that Rook or Castellan 0.1.0 created.
                     type: boolean
                   osdMaintenanceTimeout:
                     description: |-
@@ -3858,7 +3858,7 @@ spec:
                     type: boolean
                   useAllNodes:
                     description: UseAllNodes uses every node that OSD placement allows.
-                      `nodes` is then ignored.
+                      Together with `nodes`, it creates no further OSD.
                     type: boolean
                   volumeClaimTemplates:
                     description: VolumeClaimTemplates has no effect here. Only the

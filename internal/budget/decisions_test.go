@@ -233,7 +233,7 @@ func planned(p kit.Plan) string {
 // decide calls the method that the facts ask for, and describes its result.
 func (f *facts) decide(ctx context.Context) string {
 	api := f.kubernetes()
-	b := Budget{Cluster: &f.Cluster, Cache: api, Live: api, Ceph: f.ceph(), Now: decisiontest.Now}
+	b := Budget{Cluster: &f.Cluster, Cache: api, Live: api, Ceph: f.ceph(), Now: decisiontest.Now, UnguardedByDefault: true}
 	switch f.Ask {
 	case "Evictions":
 		e := b.Evictions(ctx)

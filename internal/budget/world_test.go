@@ -50,7 +50,7 @@ func worldOf(t *testing.T, size layout) *world {
 	w.ok(err)
 
 	cl := &cephv1.CephCluster{Namespace: ns, Name: "c", UID: "c"}
-	cl.Spec.DisruptionManagement.ManagePodBudgets = true
+	cl.Spec.DisruptionManagement.ManagePodBudgets = new(true)
 	w.Budget = Budget{Cluster: cl, Cache: w.api, Live: w.api, Ceph: w.ceph, Now: kittest.Epoch()}
 
 	for _, name := range []string{"mon.a", "mon.b", "mon.c", "mgr.a", "mgr.b"} {

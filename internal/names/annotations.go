@@ -117,6 +117,11 @@ const (
 	// +on=CephCluster +setBy=chart
 	DefaultImageAnnotation = Prefix + "default-image"
 
+	// ChartDefaultsAnnotation marks a cluster that the chart created with Castellan's defaults. A cluster without it keeps
+	// Rook's, and an admission policy refuses to add it later.
+	// +on=CephCluster +setBy=chart
+	ChartDefaultsAnnotation = Prefix + "chart-defaults"
+
 	// MigrationAnnotation marks the operator's settings while the chart's values still have the temporary section
 	// "migration", or the chart still pins Rook's images. It tells "migrate check" that a step is left.
 	// +on=ConfigMap +setBy=chart +see=getting-started/migrate-from-rook.md#remove-the-pins
@@ -131,6 +136,11 @@ const (
 	// different UID means that they are from an earlier cluster.
 	// +on=Secret rook-ceph-mon +setBy=operator
 	BootstrappedForAnnotation = Prefix + "bootstrapped-for"
+
+	// GuardsDrainsAnnotation marks a cluster for which managePodBudgets is true unless it is set. Only a new cluster gets it,
+	// because the drains of an existing one could begin to wait.
+	// +on=Secret rook-ceph-mon +setBy=operator
+	GuardsDrainsAnnotation = Prefix + "guards-drains"
 
 	// ImportedAnnotation is set once a CephCluster has used the Secret to connect to an external cluster.
 	// +on=Secret rook-ceph-mon +setBy=operator

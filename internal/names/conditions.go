@@ -178,6 +178,11 @@ const (
 	// +on=CephCluster +polarity=info +see=guides/osd-provisioning.md#edits-and-existing-osds
 	ConditionOSDSettingsPending = "OSDSettingsPending"
 
+	// ConditionDrainsUnguarded is present while a cluster has no PodDisruptionBudgets because it omits managePodBudgets,
+	// and was created by Rook or by Castellan 0.1.0.
+	// +on=CephCluster +polarity=problem +see=operations/drains.md#before-the-first-drain
+	ConditionDrainsUnguarded = "DrainsUnguarded"
+
 	// ConditionDisksAwaitConsent lists the selected disks that are left alone because they were unused when the
 	// cluster was adopted.
 	// +on=CephCluster +polarity=problem +see=getting-started/migrate-from-rook.md#unused-disks

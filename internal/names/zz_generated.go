@@ -40,6 +40,7 @@ var conditions = []condition{
 	{"DiskSwapped", "problem", false},
 	{"DeviceSetsApplied", "healthy", false},
 	{"OSDSettingsPending", "info", false},
+	{"DrainsUnguarded", "problem", false},
 	{"DisksAwaitConsent", "problem", false},
 	{"EncryptionKeysOwned", "healthy", false},
 	{"CSIDriversInstalled", "info", false},

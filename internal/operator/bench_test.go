@@ -150,7 +150,7 @@ func (r *benchRig) create(osds int) {
 		CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook",
 		Mon: cephv1.MonSpec{Count: 3}, Mgr: cephv1.MgrSpec{Count: 2}, Dashboard: cephv1.DashboardSpec{Enabled: true, SSL: true},
 		Storage:              cephv1.StorageScopeSpec{UseAllNodes: true, Selection: cephv1.Selection{UseAllDevices: new(true)}},
-		DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: true},
+		DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: new(true)},
 	}
 	r.must(r.c.Create(r.Context(), cl))
 	r.awaitReady(osds)

@@ -165,7 +165,9 @@ func TestDrainWaitsForRecovery(t *testing.T) {
 	}
 }
 
-func managePodBudgets(cl *cephv1.CephCluster) { cl.Spec.DisruptionManagement.ManagePodBudgets = true }
+func managePodBudgets(cl *cephv1.CephCluster) {
+	cl.Spec.DisruptionManagement.ManagePodBudgets = new(true)
+}
 
 func uncordon(node int) kittest.Act {
 	return act("uncordon", func(ctx context.Context, f *fixture) error {

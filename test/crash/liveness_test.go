@@ -177,10 +177,10 @@ func TestUncheckedKeyBlocksNoDrain(t *testing.T) {
 	}
 }
 
-// As with Rook, the mons get no PodDisruptionBudget unless managePodBudgets is set. So a second drain ends too, although it
+// As with Rook, the mons get no PodDisruptionBudget if managePodBudgets is false. So a second drain ends too, although it
 // breaks the quorum.
 func TestNoBudgetsUnlessManaged(t *testing.T) {
-	s := storyInZones(t, shape{Nodes: 3, OSDs: "raw"}, func(c *cephv1.ClusterSpec) { c.DisruptionManagement.ManagePodBudgets = false }, replicatedOver("host", 3))
+	s := storyInZones(t, shape{Nodes: 3, OSDs: "raw"}, func(c *cephv1.ClusterSpec) { c.DisruptionManagement.ManagePodBudgets = new(false) }, replicatedOver("host", 3))
 	s.expectDrainEnds(s.node(1))
 
 	// The user is shutting all nodes down, so every outage from now on counts as their fault.

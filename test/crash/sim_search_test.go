@@ -396,7 +396,7 @@ func (s shape) create(t testing.TB, change func(*cephv1.ClusterSpec)) (*simulati
 func (s shape) cluster(f *fixture) *cephv1.CephCluster {
 	cl, disks := f.cluster(s.Nodes, managePodBudgets), s.osdsPerNode()
 	cl.Spec.Storage.ReplaceSwappedDisks = s.has(swapIsRequest)
-	cl.Spec.DisruptionManagement.ManagePodBudgets = !s.has(noBudgets)
+	cl.Spec.DisruptionManagement.ManagePodBudgets = new(!s.has(noBudgets))
 	if s.has(onHostNetwork) {
 		cl.Spec.Network.Provider = cephv1.NetworkProviderHost
 	}

@@ -54,7 +54,7 @@ func TestLockedOSDHoldsOnlyItsNode(t *testing.T) {
 	delete(key.Labels, names.DoNotReconcileLabel)
 	s.must(s.client.Update(s.ctx, &key), s.uncordon(s.node(2)))
 	s.expectDrainEnds(s.node(1))
-	s.must(s.editCluster(s.ctx, func(cl *cephv1.CephCluster) { cl.Spec.DisruptionManagement.ManagePodBudgets = false }), s.idle())
+	s.must(s.editCluster(s.ctx, func(cl *cephv1.CephCluster) { cl.Spec.DisruptionManagement.ManagePodBudgets = new(false) }), s.idle())
 	s.expect("PDBs without managePodBudgets", len(s.pdbNames()), 0)
 }
 

@@ -33,7 +33,7 @@ func TestClusterLifecycle(t *testing.T) {
 	r := newLifecycle(t)
 	r.Create(func(cl *cephv1.CephCluster) {
 		cl.Spec.CrashCollector = cephv1.CrashCollectorSpec{DaysToRetain: 30}
-		cl.Spec.DisruptionManagement.ManagePodBudgets = true
+		cl.Spec.DisruptionManagement.ManagePodBudgets = new(true)
 	})
 	r.bootstrapWithRestarts()
 	r.checkDaemons()

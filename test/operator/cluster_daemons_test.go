@@ -71,7 +71,7 @@ func TestDaemonsOfNodes(t *testing.T) {
 	r.Settings.EnableDiscovery = true
 	r.Create(func(cl *cephv1.CephCluster) {
 		cl.Spec.CrashCollector = cephv1.CrashCollectorSpec{DaysToRetain: 30}
-		cl.Spec.DisruptionManagement.ManagePodBudgets = true
+		cl.Spec.DisruptionManagement.ManagePodBudgets = new(true)
 		cl.Spec.Storage.Config = map[string]string{"primaryAffinity": "0.5"}
 	})
 	r.Ready(6)

@@ -80,7 +80,7 @@ func newMeter(t *testing.T, nodes int) *meter {
 	})
 	m.Create(func(cl *cephv1.CephCluster) {
 		cl.Spec.CrashCollector.Disable = false
-		cl.Spec.DisruptionManagement.ManagePodBudgets = true
+		cl.Spec.DisruptionManagement.ManagePodBudgets = new(true)
 		cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true
 		cl.Spec.Storage.AllowOsdCrushWeightUpdate = true
 	})

@@ -43,7 +43,7 @@ func onPortablePVCs() clusterOptions { return onPVCs(true) }
 // onPVCs is a cluster of four nodes and four OSDs, each with a data and a metadata PVC.
 func onPVCs(portable bool) clusterOptions {
 	return clusterOptions{nodes: 4, ownedOnly: true, name: fmt.Sprint("PVCs ", portable), change: func(cl *cephv1.CephCluster) {
-		cl.Spec.DisruptionManagement.ManagePodBudgets = true
+		cl.Spec.DisruptionManagement.ManagePodBudgets = new(true)
 		cl.Spec.Storage = cephv1.StorageScopeSpec{StorageClassDeviceSets: []deviceSet{{
 			Name: "set", Count: 4, Portable: portable, TuneFastDeviceClass: true,
 			VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{claimTemplate("data", "fast", "10Gi"), claimTemplate("metadata", "fast", "1Gi")},

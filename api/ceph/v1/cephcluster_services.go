@@ -262,8 +262,8 @@ func (h HealthCheckSpec) EffectiveTimeout(otherwise time.Duration) (time.Duratio
 // DisruptionManagementSpec keeps node drains from making data unavailable.
 type DisruptionManagementSpec struct {
 	// ManagePodBudgets creates PodDisruptionBudgets that let one failure domain be drained at a
-	// time. Default: false; set it to true explicitly.
-	ManagePodBudgets bool `json:"managePodBudgets,omitempty"`
+	// time. Default: true, but false for a cluster that Rook or Castellan 0.1.0 created.
+	ManagePodBudgets *bool `json:"managePodBudgets,omitempty"`
 	// OSDMaintenanceTimeout is how many minutes the OSDs of a drained failure domain are kept from being marked out, 30
 	// if unset or 0.
 	OSDMaintenanceTimeout time.Duration `json:"osdMaintenanceTimeout,omitempty"`

@@ -103,6 +103,8 @@ type Observed struct {
 	Holders []string
 	// Ledger is the stored list of grants, without those that have ended. It is empty if that list needs no write.
 	Ledger []kit.Object
+	// ManagesPDBs is managePodBudgets, or the cluster's default for it.
+	ManagesPDBs bool
 	// Evictions is what a drain may do now. It is zero if the cluster has no OSDs, or has neither a PDB to manage nor a drain.
 	Evictions budget.Evictions
 	// PDBs identifies the existing PDBs of OSDs that the cluster owns.
@@ -125,6 +127,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 
+	observed.ManagesPDBs = cluster.ManagesPodBudgets()
+
 	clusterBudget := c.Budget(ctx, cl, cluster.Ceph)
 	grants, err := clusterBudget.Grants(ctx)
 	if err != nil {
@@ -139,7 +143,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 
 	// If the PDBs are no longer managed, Ceph is still read while a drain is recorded, so that its noout flag can be removed.
 	draining := observed.Drain.Domain != ""
-	if !cl.Spec.DisruptionManagement.ManagePodBudgets && !draining {
+	if !observed.ManagesPDBs && !draining {
 		return observed, nil
 	}
 

@@ -151,7 +151,7 @@ func (l labelSet) Lookup(k string) (string, bool) { v, ok := l[k]; return v, ok 
 // create creates the CephCluster. managed is its spec.disruptionManagement.managePodBudgets.
 func create(managed bool) kittest.Act {
 	return kittest.Act{Name: "create", Do: func(ctx context.Context, w *kittest.World) error {
-		cl := &cephv1.CephCluster{Name: "my", Namespace: ns, Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: managed}}}
+		cl := &cephv1.CephCluster{Name: "my", Namespace: ns, Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: new(managed)}}}
 		if err := w.Env.Client.Create(ctx, cl); err != nil {
 			return err
 		}

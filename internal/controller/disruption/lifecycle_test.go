@@ -86,7 +86,7 @@ func TestOff(t *testing.T) {
 		if err := k.Env.Client.Get(ctx, client.ObjectKey{Namespace: ns, Name: "my"}, &cl); err != nil {
 			return err
 		}
-		cl.Spec.DisruptionManagement.ManagePodBudgets = false
+		cl.Spec.DisruptionManagement.ManagePodBudgets = new(false)
 		return k.Env.Client.Update(ctx, &cl)
 	}})
 	if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { k := setUp(t); w = worlds[k]; k.Check = nil; return k }, Acts: acts}, 0, kittest.Before); err != nil {
@@ -249,9 +249,9 @@ func TestCephUnreachableDuringDrain(t *testing.T) {
 }
 
 func TestBadPattern(t *testing.T) {
-	cl := &cephv1.CephCluster{Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: true, PGHealthyRegex: "("}}}
+	cl := &cephv1.CephCluster{Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: new(true), PGHealthyRegex: "("}}}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Version: "20.2.4-0"}
-	if w := (&Controller{}).Plan(cl, Observed{}).Wait; w == nil || !w.Blocked || !strings.Contains(w.Message, "spec.disruptionManagement.pgHealthyRegex") {
+	if w := (&Controller{}).Plan(cl, Observed{ManagesPDBs: true}).Wait; w == nil || !w.Blocked || !strings.Contains(w.Message, "spec.disruptionManagement.pgHealthyRegex") {
 		t.Errorf("wait = %v, want a blocked one that names spec.disruptionManagement.pgHealthyRegex", w)
 	}
 }
@@ -315,8 +315,7 @@ func TestNoOutFlag(t *testing.T) {
 		"the user's flag stays": {before: theirs, evictions: budget.Evictions{NoOut: flagged}},
 		"Ceph is unreachable":   {before: ours, evictions: budget.Evictions{}, after: ours},
 	} {
-		cl := &cephv1.CephCluster{Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: true}}}
-		p := planDrain(cl, Observed{Now: now, Drain: c.before, HasStateMap: true}, c.evictions)
+		p := planDrain(&cephv1.CephCluster{}, Observed{ManagesPDBs: true, Now: now, Drain: c.before, HasStateMap: true}, c.evictions)
 		want := map[string][]kit.Action{"set": {cephosd.SetGroup("noout", "a")}, "unset": {cephosd.UnsetGroup("noout", "a")}}[c.do]
 		if diff := cmp.Diff(c.after, parseDrain(p.Apply[0].(*corev1.ConfigMap).Data, now)); diff != "" || fmt.Sprint(p.Do) != fmt.Sprint(want) {
 			t.Errorf("%s: actions = %v, want %v; state (-want +got): %s", name, p.Do, want, diff)

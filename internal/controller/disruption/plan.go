@@ -60,7 +60,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	// If the PDBs are not managed, evictions is reduced to the noout flags and a failure to read them. With no domain listed
 	// as down, planDrain then ends a recorded drain.
 	var plan kit.Plan
-	if settings.ManagePodBudgets {
+	if observed.ManagesPDBs {
 		plan = kit.Join(evictions.Plan, kit.Plan{Next: pollIdle})
 	} else {
 		evictions = budget.Evictions{NoOut: evictions.NoOut, Closed: readFailure(evictions)}
@@ -70,7 +70,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		// The OSDs have a single PDB, but a former operator may have left more. kit runs deletions after applies, so the
 		// other PDBs go only once the operator's PDB covers their OSDs.
 		replaced := pdb.Name != budget.OSDPDB && len(evictions.Plan.Apply) > 0 && !observed.PDBUnwritable
-		if replaced || !settings.ManagePodBudgets {
+		if replaced || !observed.ManagesPDBs {
 			plan.Delete = append(plan.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: pdb})
 		}
 	}
@@ -82,6 +82,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 	plan = kit.Join(plan, planDrain(cl, observed, evictions))
 	plan.Await(budgetWait(cl, observed.Holders, evictions))
+	plan.Conditions = append(plan.Conditions, unguardedCondition(settings, observed))
 
 	if _, err := regexp.Compile(settings.PGHealthyRegex); err != nil {
 		// This is a wait and not a terminal error, because such an error would end the polling that keeps the PDB current.
@@ -93,6 +94,18 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		})
 	}
 	return plan
+}
+
+// unguardedCondition reports that nothing holds up a drain, unless the user has chosen that.
+func unguardedCondition(settings cephv1.DisruptionManagementSpec, observed Observed) kit.Condition {
+	if observed.ManagesPDBs || settings.ManagePodBudgets != nil {
+		return kit.Condition{Type: names.ConditionDrainsUnguarded}
+	}
+	return kit.Condition{
+		Type: names.ConditionDrainsUnguarded, Status: metav1.ConditionTrue, Reason: "NoPodBudgets",
+		Message: "nothing holds up a node drain, so two drains in a row can stop all I/O",
+		Hint:    "set spec.disruptionManagement.managePodBudgets to true, or to false to accept that",
+	}
 }
 
 // readFailure returns why Ceph could not be read, or nil. evictions.NoOut is nil if it could not.
@@ -161,13 +174,13 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, evictions budget.Evict
 		}
 	}
 
-	plan.Apply, plan.Delete = saveDrain(cl, state, observed.HasStateMap)
+	plan.Apply, plan.Delete = saveDrain(cl, state, observed)
 	return plan
 }
 
 // saveDrain returns the change to StateMap that stores state. Without a drain, an existing ConfigMap is emptied, or deleted
 // if the PDBs are not managed.
-func saveDrain(cl *cephv1.CephCluster, state drain, hasStateMap bool) (toApply, toDelete []kit.Object) {
+func saveDrain(cl *cephv1.CephCluster, state drain, observed Observed) (toApply, toDelete []kit.Object) {
 	stateMap := &corev1.ConfigMap{
 		Name: StateMap, Namespace: cl.Namespace, OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)},
 		Data: map[string]string{keyDomain: "", keySince: "", keyNoOut: ""},
@@ -177,9 +190,9 @@ func saveDrain(cl *cephv1.CephCluster, state drain, hasStateMap bool) (toApply, 
 	case state.Domain != "":
 		stateMap.Data = map[string]string{keyDomain: state.Domain, keySince: state.Since.UTC().Format(time.RFC3339), keyNoOut: strconv.FormatBool(state.OwnsNoOut)}
 		return []kit.Object{stateMap}, nil
-	case hasStateMap && cl.Spec.DisruptionManagement.ManagePodBudgets:
+	case observed.HasStateMap && observed.ManagesPDBs:
 		return []kit.Object{stateMap}, nil
-	case hasStateMap:
+	case observed.HasStateMap:
 		return nil, []kit.Object{stateMap}
 	}
 	return nil, nil

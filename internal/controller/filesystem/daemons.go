@@ -171,7 +171,7 @@ func (s *state) planDaemons(filesystem *cephv1.CephFilesystem, cluster access.Cl
 
 	plan := kit.Join(s.planLeftovers(), s.PlanKeys())
 	pdb := mdsBudget(cluster.Pods, filesystem)
-	if cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && filesystem.Spec.MetadataServer.DaemonCount() > 1 {
+	if cluster.ManagesPodBudgets() && filesystem.Spec.MetadataServer.DaemonCount() > 1 {
 		plan.Apply = append(plan.Apply, pdb)
 	} else if s.hasBudget {
 		plan.Delete = append(plan.Delete, pdb)

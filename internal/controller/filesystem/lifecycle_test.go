@@ -31,7 +31,7 @@ func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: 
 func TestLifecycle(t *testing.T) {
 	cephFS, budget := myfs(), &policyv1.PodDisruptionBudget{ObjectMeta: named("rook-ceph-mds-myfs")}
 	withCrashes(t,
-		childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.DisruptionManagement.ManagePodBudgets = true }),
+		childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.DisruptionManagement.ManagePodBudgets = new(true) }),
 		childtest.Create(cephFS),
 		ready(cephFS),
 		cephHas("pools=[myfs-data0 myfs-metadata] users=2 active=1 replay=1"),

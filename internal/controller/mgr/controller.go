@@ -61,6 +61,8 @@ func Options() kit.Options {
 type Observed struct {
 	Now     time.Time
 	Cluster podspec.Cluster
+	// ManagesPDB is managePodBudgets, or the cluster's default for it.
+	ManagesPDB bool
 	// Ready means that Ceph has answered. Otherwise Unreachable is the error, and nothing was read from Ceph.
 	Ready       bool
 	Unreachable string
@@ -91,6 +93,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 	observed.Cluster = cluster.Pods
+	observed.ManagesPDB = cluster.ManagesPodBudgets()
 
 	if err := c.readOrGeneratePassword(ctx, cl, &observed); err != nil {
 		return Observed{}, err
@@ -165,7 +168,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		plan.Delete = append(plan.Delete, &corev1.Service{Name: spec.App + "-dashboard", Namespace: cl.Namespace})
 	}
 
-	planBudget(cl, observed.Cluster, &plan)
+	planBudget(cl, observed, &plan)
 	plan.Conditions = append(plan.Conditions, unschedulableCondition(observed, cl.Spec.Mgr.EffectiveCount()))
 	planRoleLabels(observed, &plan)
 	planModules(cl, observed, &plan)
@@ -182,9 +185,9 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 }
 
 // planBudget applies the PodDisruptionBudget that keeps one of several mgrs running during a drain, or deletes it.
-func planBudget(cl *cephv1.CephCluster, cluster podspec.Cluster, plan *kit.Plan) {
-	pdb := spec.Budget(cluster, cl.Spec.Mgr.EffectiveCount())
-	if pdb != nil && cl.Spec.DisruptionManagement.ManagePodBudgets {
+func planBudget(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
+	pdb := spec.Budget(observed.Cluster, cl.Spec.Mgr.EffectiveCount())
+	if pdb != nil && observed.ManagesPDB {
 		plan.Apply = append(plan.Apply, pdb)
 		return
 	}

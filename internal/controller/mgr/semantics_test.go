@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
@@ -28,7 +29,7 @@ func TestRookSemantics(t *testing.T) {
 	count := func(o *cephv1.CephCluster) any { return o.Spec.Mgr.EffectiveCount() }
 	hasPDB := func(o *cephv1.CephCluster) any {
 		var plan kit.Plan
-		planBudget(o, podspec.Cluster{}, &plan)
+		planBudget(o, Observed{ManagesPDB: access.Cluster{Object: o}.ManagesPodBudgets()}, &plan)
 		return len(plan.Apply) > 0
 	}
 	requiredAntiAffinity := func(o *cephv1.CephCluster) any {

@@ -54,7 +54,7 @@ func bootstrappedCluster() (*cephv1.CephCluster, []client.Object) {
 	cl.Spec.Mon.Count = 3
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "quay.io/ceph/ceph:v20.2.4", Version: "20.2.4-0"}
 	cl.Spec.CephVersion.Image = cl.Status.CephVersion.Image
-	cl.Spec.DisruptionManagement.ManagePodBudgets = true
+	cl.Spec.DisruptionManagement.ManagePodBudgets = new(true)
 
 	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name} }
 	bootstrapped := named("rook-ceph-mon")

@@ -134,7 +134,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 
 	paused := phase != downtime.Running
 	if paused {
-		observed.NoEvictions, err = c.Budget(ctx, cl, nil).NoEvictions(ctx)
+		observed.NoEvictions, err = c.noEvictions(ctx, cl)
 		if err != nil {
 			return observed, err
 		}
@@ -194,6 +194,17 @@ func (c *Controller) readDaemons(ctx context.Context, cl *cephv1.CephCluster, ob
 // readAttachedVolumes names volumes by their PVCs, because the operator may not read the pods of other namespaces.
 func (c *Controller) readAttachedVolumes(ctx context.Context, cl *cephv1.CephCluster) ([]string, error) {
 	return consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}.Attached(ctx)
+}
+
+// noEvictions returns Observed.NoEvictions.
+func (c *Controller) noEvictions(ctx context.Context, cl *cephv1.CephCluster) (kit.Plan, error) {
+	cluster, err := c.IgnoringPause().Open(ctx, cl)
+	if err != nil {
+		return kit.Plan{}, err
+	}
+	disruptions := c.Budget(ctx, cl, nil)
+	disruptions.UnguardedByDefault = !cluster.GuardsDrains
+	return disruptions.NoEvictions(ctx)
 }
 
 // checkKeys returns Observed.KeyRefusal.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
@@ -48,8 +49,9 @@ func StartMaintenance(ctx context.Context, p *plugin.Plugin, target plugin.Targe
 	})
 
 	notes := []string{"Drain it with kubectl drain " + node + " --ignore-daemonsets --delete-emptydir-data"}
-	if !cluster.Spec.DisruptionManagement.ManagePodBudgets {
-		notes = append(notes, "The drain does not wait until Ceph can spare the OSDs, because spec.disruptionManagement.managePodBudgets is not set")
+	guardedByDefault := plugin.ConditionOf(cluster, names.ConditionDrainsUnguarded).Status != corev1.ConditionTrue
+	if !ptr.Deref(cluster.Spec.DisruptionManagement.ManagePodBudgets, guardedByDefault) {
+		notes = append(notes, "The drain does not wait until Ceph can spare the OSDs, because spec.disruptionManagement.managePodBudgets is not set to true")
 	}
 	return plugin.Outcome{Message: node + " is in maintenance: its OSDs stay in, and its mon is not replaced", Notes: notes}, err
 }

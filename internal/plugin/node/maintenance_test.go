@@ -21,7 +21,10 @@ func TestNodeMaintenance(t *testing.T) {
 	w.ExpectRequest(key, "", "not found")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.Target(), nodeA))
 
 	// A condition that is already True for another node must not pass for the operator's answer.
-	w.Cluster.Status.Conditions = []cephv1.Condition{{Type: names.ConditionNodeMaintenance, Status: corev1.ConditionTrue, Message: "of another node"}}
+	w.Cluster.Status.Conditions = []cephv1.Condition{
+		{Type: names.ConditionNodeMaintenance, Status: corev1.ConditionTrue, Message: "of another node"},
+		{Type: names.ConditionDrainsUnguarded, Status: corev1.ConditionTrue},
+	}
 	if err := w.Status().Update(t.Context(), w.Cluster); err != nil {
 		t.Fatal(err)
 	}

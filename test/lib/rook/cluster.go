@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -47,7 +48,7 @@ func (b *Builder) Core(disks ...string) {
 	for code := range cl.Spec.HealthCheck.MuteHealthWarning {
 		b.do(status.MuteCode(code))
 	}
-	if cl.Spec.DisruptionManagement.ManagePodBudgets {
+	if ptr.Deref(cl.Spec.DisruptionManagement.ManagePodBudgets, false) {
 		b.object("v1 ConfigMap rook-ceph-pdbstatemap", `data: {draining-failure-domain: "", set-no-out: ""}`)
 		own.object("policy/v1 PodDisruptionBudget rook-ceph-osd", `spec: {maxUnavailable: 1, selector: {matchExpressions: [{key: app, operator: In, values: [rook-ceph-osd]}]}}`)
 		for _, app := range []string{"rook-ceph-mon", "rook-ceph-mgr"} {

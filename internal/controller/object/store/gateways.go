@@ -133,7 +133,7 @@ func (s state) planGateways(cluster access.Cluster) (plan kit.Plan) {
 	service := s.planService(settled)
 	plan.Apply = slices.Concat(plan.Apply, s.connectionSecret(trust.String(), service, settled), []kit.Object{service}, step.Apply)
 
-	if cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && s.Store.Spec.Gateway.EffectiveInstances() > 1 {
+	if cluster.ManagesPodBudgets() && s.Store.Spec.Gateway.EffectiveInstances() > 1 {
 		plan.Apply = append(plan.Apply, s.Budget())
 	} else if s.ownsBudget() {
 		plan.Delete = append(plan.Delete, s.budget)

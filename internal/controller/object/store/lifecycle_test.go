@@ -32,7 +32,7 @@ func TestLifecycleDedicatedPools(t *testing.T) {
 	store := newStore("my-store", dedicated+`, defaultRealm: true, gateway: {instances: 2, rgwConfig: {rgw_max_put_size: 1G}}, protocols: {swift: {accountInUrl: true}}`)
 	bucket := ceph.Object{Pool: "my-store.rgw.meta", Namespace: "root", Name: "photos"}
 	lifecycle(t,
-		childtest.Edit(childtest.Cluster(), func(c *cephv1.CephCluster) { c.Spec.DisruptionManagement.ManagePodBudgets = true }),
+		childtest.Edit(childtest.Cluster(), func(c *cephv1.CephCluster) { c.Spec.DisruptionManagement.ManagePodBudgets = new(true) }),
 		childtest.Create(store),
 		childtest.Expect(store, "Ready", ready),
 		shows(commits, "[1]"),
