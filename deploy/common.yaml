@@ -55,9 +55,12 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [get, list]
-  # Scheduled backups hold the PVCs and their namespaces, with the labels that policies select.
+  # Scheduled backups hold the PVCs, their snapshots and their namespaces, with the labels that policies select.
   - apiGroups: [""]
     resources: [namespaces, persistentvolumeclaims]
+    verbs: [list]
+  - apiGroups: [snapshot.storage.k8s.io]
+    resources: [volumesnapshotclasses, volumesnapshotcontents, volumesnapshots]
     verbs: [list]
   # Attached volumes block the removal of their cephx key, and show what a lost node holds.
   - apiGroups: [storage.k8s.io]
@@ -473,6 +476,33 @@ spec:
         !variables.before[?'mapping'].orValue('').startsWith('{"node":{"')
       message: this would overwrite the mons of the Ceph cluster in this namespace; import the external cluster into another one
 ---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: castellan-chart-defaults
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [ceph.rook.io], apiVersions: [v1], operations: [UPDATE], resources: [cephclusters]}
+  variables:
+    - {name: before, expression: "'castellan.ceph.io/chart-defaults' in oldObject.metadata.?annotations.orValue({})"}
+    - {name: after, expression: "'castellan.ceph.io/chart-defaults' in object.metadata.?annotations.orValue({})"}
+  validations:
+    - expression: variables.before || !variables.after
+      message: >-
+        this cluster was created with Rook's defaults, and others would change its disks, pools and StorageClasses: add
+        "rookDefaults: v1.20", or the release of Rook that it came from, to the values of the chart rook-ceph-cluster
+    - expression: variables.after || !variables.before || object.spec.?storage == oldObject.spec.?storage
+      message: >-
+        this cluster was created with Castellan's defaults, and Rook's could format more disks: remove rookDefaults from
+        the values of the chart rook-ceph-cluster, or keep the annotation castellan.ceph.io/chart-defaults
+---
 # The purge Job asks the operator to remove OSDs, or to replace them if it is forced.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -559,6 +589,20 @@ metadata:
     app.kubernetes.io/part-of: rook-ceph-operator
 spec:
   policyName: castellan-identity
+  validationActions: [Deny]
+---
+# Under Argo CD, the cluster chart cannot see which defaults a cluster was created with. It marks what it has assumed.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: castellan-chart-defaults
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  policyName: castellan-chart-defaults
   validationActions: [Deny]
 ---
 apiVersion: v1

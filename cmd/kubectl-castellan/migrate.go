@@ -52,7 +52,7 @@ func migrateCmd(c *connection) *cobra.Command {
 			return installation.ValuesOf(chart)
 		})
 	values.Flags().BoolVar(&final, "final", false, "clear the temporary values, such as the pinned CSI images, once the drivers chart is installed")
-	values.Flags().StringVar(&chart, "chart", "rook-ceph", "the chart to print values for: rook-ceph or ceph-csi-drivers")
+	values.Flags().StringVar(&chart, "chart", "rook-ceph", "the chart to print values for: rook-ceph, ceph-csi-drivers or rook-ceph-cluster")
 
 	cmd := &cobra.Command{Use: "migrate", Short: "Prepare the migration from Rook; changes nothing"}
 	cmd.AddCommand(withValues(c, check),

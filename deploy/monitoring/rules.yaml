@@ -1039,14 +1039,11 @@ spec:
           type: ceph_default
       - alert: CastellanOperatorMetricsMissing
         annotations:
-          description: 'The operator is down, is no longer scraped or does not manage
-            this cluster. Start the Deployment rook-ceph-operator, or scrape it if it
-            runs: https://github.com/castellan-storage/castellan/blob/main/docs/guides/monitoring.md#metrics'
+          description: 'The operator is down, is not scraped or does not manage this cluster.
+            Start the Deployment rook-ceph-operator, or scrape it if it runs: https://github.com/castellan-storage/castellan/blob/main/docs/guides/monitoring.md#metrics'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanoperatormetricsmissing
-          summary: The operator is down, is no longer scraped or does not manage this
-            cluster
-        expr: absent(castellan_resources{cluster_namespace="rook-ceph",kind="CephCluster"})
-          and on () ({__name__="up",job="rook-ceph-operator-metrics"} or count(last_over_time(castellan_resources{cluster_namespace="rook-ceph",kind="CephCluster"}[1d])))
+          summary: The operator is down, is not scraped or does not manage this cluster
+        expr: absent(last_over_time(max without (instance, pod) (castellan_resources{cluster_namespace="rook-ceph",kind="CephCluster"})[2m:10s]))
         for: 10m
         labels:
           namespace: rook-ceph

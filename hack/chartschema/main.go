@@ -70,11 +70,12 @@ func main() {
 "chart": %q,
 "root": %q,
 "essential": %s,
+"guarded": %s,
 "elsewhere": %s,
 "types": {
 %s
 }}
-`, name, root, encode(outline["essential"]), encode(elsewhere), strings.Join(lines, ",\n"))
+`, name, root, encode(outline["essential"]), encode(outline["guarded"]), encode(elsewhere), strings.Join(lines, ",\n"))
 		check(os.WriteFile(filepath.Join(dir, "value-types.json"), []byte(out), 0o644))
 	}
 }

@@ -1,5 +1,6 @@
 # The operator's values create no storage, so any of them may be dropped.
 essential: ^$
+guarded: ^$
 definitions:
   labels: {"*": string}
   csiImage: {repository: string, tag: string}
@@ -57,7 +58,6 @@ values:
     priorityClassName: string
   enableBucketClaims!: bool
   enableCOSI: bool
-  enableFullBackups: bool
   enableNodeFencing!: bool
   enableUndelete!: bool
   obcProvisionerNamePrefix: string

@@ -137,7 +137,8 @@ func (c *cluster) startPrometheus(t *testing.T, values string, monitors ...strin
 		}
 	})
 	helm := exec.CommandContext(t.Context(), repository+"/hack/helm", "template", repository+"/deploy/charts/rook-ceph-cluster",
-		"--namespace", ceph.Namespace, "--kube-version=1.32.0", "--values=-", "--show-only=templates/prometheusrules.yaml")
+		"--namespace", ceph.Namespace, "--kube-version=1.32.0", "--values=-", "--show-only=templates/prometheusrules.yaml",
+		"--set=cephClusterSpec.storage.useAllDevices=false")
 	helm.Stdin, helm.Stderr = strings.NewReader(values), log
 	rendered, err := helm.Output()
 	noError(t, err)

@@ -37,6 +37,8 @@ const (
 	noCRDs    = "--set=crds.enabled=false,crds.csi=false"
 	// ownImage overrides the image of any values, as the commands of the migration do.
 	ownImage = "--set-string=image.repository=registry.example/castellan,image.tag=v1"
+	// ownDisks leaves out testdata/disks.yaml. It has no effect on Helm.
+	ownDisks = "--debug=false"
 )
 
 func must(t *testing.T, err error) {
@@ -63,7 +65,8 @@ var trackInputs = sync.OnceValue(func() (err error) {
 })
 
 // helm runs hack/helm and returns its standard output. The error includes its standard error. The operator chart has no default
-// image, so it gets that of testdata/image.yaml, which the caller's values override.
+// image, so it gets that of testdata/image.yaml, which the caller's values override. The cluster chart selects no disk by
+// default, so it gets testdata/disks.yaml.
 func helm(t *testing.T, stdin string, args ...string) (string, error) {
 	t.Helper()
 	must(t, trackInputs())
@@ -72,6 +75,9 @@ func helm(t *testing.T, stdin string, args ...string) (string, error) {
 	var stderr bytes.Buffer
 	if slices.Contains(args, operator) {
 		args = slices.Insert(slices.Clone(args), 1, "--values=testdata/image.yaml")
+	}
+	if slices.Contains(args, cluster) && args[0] != "package" && !slices.Contains(args, ownDisks) {
+		args = slices.Insert(slices.Clone(args), 1, "--values=testdata/disks.yaml")
 	}
 	cmd := exec.CommandContext(t.Context(), "../../hack/helm", args...)
 	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr

@@ -178,9 +178,9 @@ var renderCases = map[string]renderCase{
 		CephCluster/rook-ceph ..requireMsgr2 false
 		CephFilesystemSubVolumeGroup/ceph-filesystem-csi .spec {"filesystemName":"ceph-filesystem","name":"csi","pinning":{"distributed":1}}
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-stage-secret-namespace rook-ceph
-		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-name
-		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/controller-modify-secret-name
-		StorageClass/ceph-block .parameters.imageFeatures layering
+		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-name rook-csi-rbd-node
+		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/controller-modify-secret-name rook-csi-rbd-provisioner
+		StorageClass/ceph-block .parameters.imageFeatures layering,exclusive-lock
 		StorageClass/ceph-filesystem .parameters.pool ceph-filesystem-data0
 		StorageClass/ceph-bucket .provisioner rook-ceph.ceph.rook.io/bucket
 		NetworkPolicy/castellan-daemons absent
@@ -227,7 +227,7 @@ networkPolicy: {enabled: true, nodeCIDRs: [10.1.0.0/16], clients: [{ipBlock: {ci
 		CephCluster/main .metadata.annotations.argocd\.argoproj\.io/sync-options Prune=false,Delete=false
 		CephCluster/main .spec.cephVersion {"allowUnsupported":true,"image":"registry.example:5000/ceph:v19.2.3","imagePullPolicy":"Always"}
 		CephCluster/main .spec.monitoring['metricsDisabled','port'] true 9284
-		CephCluster/main .spec.storage {"nodes":[{"devices":[{"name":"sdb"}],"name":"a"}],"useAllDevices":false,"useAllNodes":true}
+		CephCluster/main .spec.storage {"nodes":[{"devices":[{"name":"sdb"}],"name":"a"}],"useAllDevices":false}
 		ConfigMap/rook-config-override .data.config [global]\na = b\n
 		RoleBinding/rook-ceph-cluster-mgmt .subjects[0].namespace operators
 		RoleBinding/rook-ceph-cluster-mgmt .metadata.annotations.helm\.sh/resource-policy keep
@@ -339,8 +339,8 @@ networkPolicy: {enabled: true, nodeCIDRs: [10.1.0.0/16], clients: [{ipBlock: {ci
 		ClientProfileMapping/old ..blockPoolIdMapping [["1","4"]]
 		ClientProfileReplication/east-to-west ..remoteID 5
 		ServiceAccount/storage-rbd-csi-ceph-com-ctrlplugin-sa .imagePullSecrets[*].name pull pull-too
-		Role/storage-rbd-csi-ceph-com-nodeplugin-r ..resourceNames
-		Role/storage-cephfs-csi-ceph-com-nodeplugin-secrets-r ..resourceNames[*] rook-csi-cephfs-node`,
+		Role/storage-rbd-csi-ceph-com-nodeplugin-r ..resourceNames[*] rook-csi-rbd-node vault
+		Role/storage-cephfs-csi-ceph-com-nodeplugin-secrets-r ..resourceNames[*] rook-csi-cephfs-node vault`,
 	},
 	"drivers without RBAC": {
 		chart:  drivers,

@@ -61,6 +61,7 @@ func TestWithAPIServer(t *testing.T) {
 	t.Run("users' values", a.in(t, "users").installsUserValues)
 	t.Run("template equals install", a.in(t, "same").templateEqualsInstall)
 	t.Run("image features", a.in(t, "features").choosesImageFeatures)
+	t.Run("defaults", a.in(t, "defaults").keepsDefaults)
 	t.Run("cluster from Rook", a.in(t, "former").clusterFromRook)
 	t.Run("drivers from Rook", a.in(t, "drivers").driversFromRook)
 	t.Run("no outage", a.in(t, "outage").refusesOutages)
@@ -223,9 +224,8 @@ func (a api) uninstall(t *testing.T, charts ...string) {
 
 // templateEqualsInstall checks that the charts render the same with and without access to the cluster, although the installed
 // operator has its own image and bucket provisioner, which a chart could look up.
-// The default of blockImageFeatures is the one thing that differs; see choosesImageFeatures.
 func (a api) templateEqualsInstall(t *testing.T) {
-	const clusterValues = `{operatorNamespace: castellan, toolbox: {enabled: true}, blockImageFeatures: "layering,exclusive-lock"}`
+	const clusterValues = `{operatorNamespace: castellan, toolbox: {enabled: true}}`
 	for chart, values := range map[string]string{operator: "", drivers: "", cluster: clusterValues} {
 		args := []string{"template", "test", chart, "--values=-", "--namespace", a.namespace}
 		offline, err := helm(t, values, args...)
@@ -261,7 +261,7 @@ cephECBlockPools:
 	a.warns(t, cluster, values+"blockImageFeatures: layering,exclusive-lock", "cannot change parameters.imageFeatures of the existing StorageClass ceph-block")
 
 	// Argo CD applies what the chart renders without the cluster.
-	for _, u := range render(t, cluster, values, "--namespace="+a.namespace, "--show-only=templates/storageclasses.yaml") {
+	for _, u := range render(t, cluster, values+"blockImageFeatures: layering", "--namespace="+a.namespace, "--show-only=templates/storageclasses.yaml") {
 		must(t, a.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(u), client.FieldOwner("argocd"), client.ForceOwnership, client.DryRunAll))
 	}
 	expect(t, a.survivors(t, existing), `

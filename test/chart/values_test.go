@@ -98,7 +98,7 @@ func TestWarningsAboutUserValues(t *testing.T) {
 func TestKnownValuesGetNoWarning(t *testing.T) {
 	for _, c := range []struct{ chart, file string }{
 		{chart: operator, file: operator + "/values.yaml"},
-		{chart: cluster, file: cluster + "/values.yaml"},
+		{chart: cluster, file: tempFile(t, strings.Replace(readFile(t, cluster+"/values.yaml"), "useAllDevices: auto", "useAllDevices: true", 1))},
 		{chart: cluster, file: cluster + "/values-external.yaml"},
 		{chart: drivers, file: drivers + "/values-rook.yaml"},
 		{chart: cluster, file: "testdata/cluster-values.yaml"},
@@ -219,7 +219,7 @@ func TestSubchart(t *testing.T) {
 	must(t, os.WriteFile(dir+"/Chart.yaml", []byte("{apiVersion: v2, version: 1.0.0, name: parent}"), 0o600))
 	must(t, os.WriteFile(dir+"/templates/a.yaml", []byte(`{apiVersion: v1, kind: Secret, metadata: {name: {{ index .Values "rook-ceph-cluster" "mine" }} }}`), 0o600))
 
-	const values = `{global: {a: b}, rook-ceph-cluster: {mine: seen, cephClusterSpec: {mon: {cont: 1}}}}`
+	const values = `{global: {a: b}, rook-ceph-cluster: {mine: seen, cephClusterSpec: {mon: {cont: 1}, storage: {deviceFilter: sdb}}}}`
 	expect(t, render(t, dir, values), `
 		Secret/seen .kind Secret
 		CephCluster/rook-ceph .spec.mon {"allowMultiplePerNode":false,"count":3}`)

@@ -109,7 +109,7 @@ rbac:
   # which StorageClasses keep their Secrets. They must exist.
   secretNamespaces: []
   # Secrets that node plugins may read, besides those of the default CSI node users. With
-  # encryption, list those of the KMS: if this is empty, node plugins can then read any.
+  # encryption, this is required: list those of the KMS.
   nodeSecrets: []
   # Add the namespaces and node Secrets that StorageClasses of these drivers name at
   # the time of helm install or upgrade, and those that clientProfiles above name.

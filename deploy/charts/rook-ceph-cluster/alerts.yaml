@@ -437,12 +437,10 @@ nodes:
     remedy: Use one MTU on all nodes and switches of that network
 operator:
   CastellanOperatorMetricsMissing:
-    # Rook's values do not scrape the operator, so it must be a target or have had metrics. It may run in any namespace.
-    expr: >-
-      absent(castellan_resources{kind="CephCluster"})
-      and on () ({__name__="up",job="rook-ceph-operator-metrics"} or count(last_over_time(castellan_resources{kind="CephCluster"}[1d])))
+    # The other alerts of this group cannot fire without these metrics, so it also fires if the operator has never been scraped.
+    expr: absent(castellan_resources{kind="CephCluster"})
     for: 10m
-    summary: The operator is down, is no longer scraped or does not manage this cluster
+    summary: The operator is down, is not scraped or does not manage this cluster
     remedy: "Start the Deployment rook-ceph-operator, or scrape it if it runs: <docs>guides/monitoring.md#metrics"
   CastellanOperatorMemoryLow:
     expr: max(castellan_operator_memory_wanted_bytes{}) / 1048576

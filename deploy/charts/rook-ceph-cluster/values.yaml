@@ -11,9 +11,8 @@ cephClusterMetadata:
 # Classes use the drivers <prefix>.rbd.csi.ceph.com and <prefix>.cephfs.csi.ceph.com.
 # Empty: operatorNamespace.
 csiDriverNamePrefix: ""
-# The Rook chart that you migrate from, such as v1.20. Argo CD and "helm template" cannot read the
-# cluster, and need this to keep that release's default StorageClass parameters and requireMsgr2.
-# They also need cephImage.tag.
+# Keeps the defaults of a release of Rook's chart, such as v1.20, for a cluster that was created with them. Castellan 0.1.0
+# had those of v1.20. Only Argo CD and "helm template" need this, because they cannot read the cluster. It needs cephImage.tag.
 rookDefaults: ""
 # Text for the ceph.conf of all daemons. Prefer cephClusterSpec.cephConfig.
 configOverride: ""
@@ -31,11 +30,12 @@ cephImage:
 
 # Any field of the CephCluster's spec; see https://github.com/castellan-storage/castellan/blob/main/docs/reference/ceph.md.
 cephClusterSpec:
-  # WARNING: by default, every blank disk on every node becomes an OSD. Nodes that are containers, as with kind
-  # or k3d, see the disks of your own computer.
+  # Required: select the disks to format, with nodes[].devices, deviceFilter, useAllDevices or storageClassDeviceSets.
   storage:
-    useAllNodes: true
-    useAllDevices: true
+    # auto: the nodes that you list, or else all nodes. With Rook's defaults: true.
+    useAllNodes: auto
+    # auto: false. With Rook's defaults: true, which formats every blank disk.
+    useAllDevices: auto
   dataDirHostPath: /var/lib/rook
   mon: {count: 3, allowMultiplePerNode: false}
   mgr:
@@ -146,7 +146,7 @@ route:
 
 # The imageFeatures of the class ceph-block below and of those of cephECBlockPools.
 # Empty: an existing class keeps its own, and a new one gets "layering,exclusive-lock".
-# Argo CD and "helm template" cannot tell which it is, and write "layering": set this for a new cluster.
+# With rookDefaults, Argo CD and "helm template" write "layering".
 blockImageFeatures: ""
 
 # Every storageClass below also takes labels, annotations, provisioner, reclaimPolicy (Delete),
@@ -161,8 +161,8 @@ cephBlockPools:
       enabled: true
       name: ceph-block
       isDefault: true
-      # Adjust the Secret parameters, which are those of Rook 1.18 to 1.20, to the release in rookDefaults,
-      # and take imageFeatures from blockImageFeatures.
+      # Take imageFeatures from blockImageFeatures, add the Secrets that VolumeAttributesClasses need,
+      # and adjust the Secret parameters to the release in rookDefaults.
       useRookDefaults: true
       parameters:
         imageFormat: "2"
@@ -175,18 +175,13 @@ cephBlockPools:
         csi.storage.k8s.io/node-stage-secret-name: rook-csi-rbd-node
         csi.storage.k8s.io/node-stage-secret-namespace: "{{ .Release.Namespace }}"
         csi.storage.k8s.io/fstype: ext4
-        # Rook 1.21 adds these, for VolumeAttributesClasses.
-        # csi.storage.k8s.io/controller-modify-secret-name: rook-csi-rbd-provisioner
-        # csi.storage.k8s.io/controller-modify-secret-namespace: "{{ .Release.Namespace }}"
-        # csi.storage.k8s.io/node-publish-secret-name: rook-csi-rbd-node
-        # csi.storage.k8s.io/node-publish-secret-namespace: "{{ .Release.Namespace }}"
 
 # Each entry creates the pools <name> and <name>-metadata.
 cephECBlockPools: []
 # - name: ec-pool
 #   spec:
 #     metadataPool: {replicated: {size: 3}}
-#     dataPool: {erasureCoded: {dataChunks: 2, codingChunks: 1}}
+#     dataPool: {erasureCoded: {dataChunks: 2, codingChunks: 2}}
 #   parameters: {imageFeatures: "layering,exclusive-lock"}
 #   storageClass: {enabled: true, name: ceph-block-ec}
 
@@ -228,7 +223,7 @@ cephObjectStores:
         replicated: {size: 3}
       dataPool:
         failureDomain: host
-        erasureCoded: {dataChunks: 2, codingChunks: 1}
+        # Without replicated or erasureCoded, it has three copies. With Rook's defaults, it has 2+1 chunks.
         # Gives the empty pool all PGs at once, which is half of what three OSDs may hold. For large stores.
         # parameters: {bulk: "true"}
       preservePoolsOnDelete: true

@@ -13,6 +13,7 @@ ceph-csi-operator\.:
     pspEnable: Kubernetes removed PodSecurityPolicies
     admissionController|disableAdmissionController|agent|enableFlexDriver|enableSelinuxRelabeling: Rook removed it
     mon: it moved to cephClusterSpec.healthCheck.daemonHealth.mon in the chart rook-ceph-cluster
+    enableFullBackups: scheduled backups always hold the snapshots
     podAnnotations: the key is annotations
     podLabels: the key is operatorPodLabels
     securityContext: the key is containerSecurityContext

@@ -137,8 +137,6 @@ enableNodeFencing: false
 # Serve ObjectBucketClaims, and object users and topics, in all namespaces. This lets the operator
 # read and write Secrets there.
 enableBucketClaims: true
-# Add snapshots to scheduled backups. This lets the operator list them in all namespaces.
-enableFullBackups: false
 # Bucket StorageClasses name the provisioner <prefix>.ceph.rook.io/bucket. The default prefix is
 # the cluster's namespace, or none if enableOBCWatchOperatorNamespace is false.
 obcProvisionerNamePrefix: ""
@@ -151,7 +149,8 @@ monitoring:
   enabled: false
   # Scrape the operator. The cluster chart's Castellan* alerts need its metrics.
   serviceMonitor:
-    enabled: false
+    # Unset: true if the ServiceMonitor CRD is installed.
+    # enabled: false
     labels: {}
     interval: 30s
     # Empty: do not verify the operator's certificate, which is self-signed by default.

@@ -178,6 +178,11 @@ func (c chart) check(ctx context.Context, release helmRelease, values object) (e
 		values = merge(values, object{"image": object{"repository": "castellan", "tag": "set-by-the-migration"}})
 	}
 
+	// A cluster that is being migrated keeps Rook's default disks, so its values need not select any. The chart may not see that.
+	if c == clusterChart && release.client == nil {
+		values = merge(object{"cephClusterSpec": object{"storage": object{"useAllDevices": true}}}, values)
+	}
+
 	metadata := decode[object](c.Get("Chart.yaml"))
 	root := object{
 		"Values": merge(decode[object](c.Get("values.yaml")), values), "Files": c,

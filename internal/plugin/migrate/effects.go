@@ -79,13 +79,7 @@ func (in *Installation) checkCharts(r *Report) {
 			continue
 		}
 
-		values := "rookDefaults: " + in.rookDefaults()
-		kept := "StorageClasses"
-		if image := cl.Spec.CephVersion.Image; image != "" { // an external cluster needs none
-			values += ", " + imageValue(image)
-			kept += " and Ceph version"
-		}
-		r.Unsupported.warn(cl, "if you switch the chart %s, add {%s} to keep its %s", clusterChart, values, kept)
+		r.Unsupported.warn(cl, "if you switch the chart %s, add {%s} to keep its defaults", clusterChart, in.keptDefaults(cl))
 	}
 
 	for _, d := range in.objectsOf[*csiv1.Driver]("") {
@@ -96,6 +90,16 @@ func (in *Installation) checkCharts(r *Report) {
 				driversChart, policy)
 		}
 	}
+}
+
+// keptDefaults returns the values of the cluster chart that keep the defaults and the Ceph version of a cluster, as the
+// entries of a YAML map.
+func (in *Installation) keptDefaults(cl *cephv1.CephCluster) string {
+	values := "rookDefaults: " + in.rookDefaults()
+	if image := cl.Spec.CephVersion.Image; image != "" { // an external cluster needs none
+		values += ", " + imageValue(image)
+	}
+	return values
 }
 
 // rookDefaults returns the installation's release as a value of the cluster chart, such as "v1.20".

@@ -24,15 +24,27 @@ import (
 // This file generates the chart values that "migrate values" prints.
 
 // ValuesOf returns Values for the chart rook-ceph. For ceph-csi-drivers it returns the values that give the drivers in
-// the operator's namespace their current names and settings, and that chart's own ServiceAccounts.
+// the operator's namespace their current names and settings, and that chart's own ServiceAccounts. For
+// rook-ceph-cluster it returns the values that keep the cluster's defaults.
 func (in *Installation) ValuesOf(name string) (map[string]any, error) {
 	switch chart(name) {
 	case operatorChart:
 		return in.Values(), nil
 	case driversChart:
 		return in.driversChartValues()
+	case clusterChart:
+		return in.clusterChartValues()
 	}
-	return nil, fmt.Errorf("there are no values for the chart %q: name %s or %s", name, operatorChart, driversChart)
+	return nil, fmt.Errorf("there are no values for the chart %q: name one of %v", name, charts)
+}
+
+// clusterChartValues returns what the chart rook-ceph-cluster needs if it cannot see the cluster.
+func (in *Installation) clusterChartValues() (object, error) {
+	clusters := in.objectsOf[*cephv1.CephCluster]("")
+	if len(clusters) != 1 || in.rookRelease() == 0 {
+		return nil, errors.New("cannot tell the cluster and its release of Rook: set rookDefaults and cephImage.tag as `migrate check` says")
+	}
+	return decode[object]("{" + in.keptDefaults(clusters[0]) + "}"), nil
 }
 
 // Values returns the values that keep the chart rook-ceph from changing the installation with its defaults. Those under

@@ -263,13 +263,13 @@ func (c *collector) addVolumes(ctx context.Context) error {
 }
 
 func (c *collector) addSnapshots(ctx context.Context) error {
-	if err := c.addMatchingIfGranted(ctx, snapshotAPI, "VolumeSnapshotClass", func(u *object) bool {
+	if err := c.addMatching(ctx, snapshotAPI, "VolumeSnapshotClass", "", func(u *object) bool {
 		return c.usesCluster(fieldpath.String(u, "driver"), fieldpath.String(u, "parameters", "clusterID"))
 	}); err != nil {
 		return err
 	}
 
-	if err := c.addMatchingIfGranted(ctx, snapshotAPI, "VolumeSnapshotContent", func(u *object) bool {
+	if err := c.addMatching(ctx, snapshotAPI, "VolumeSnapshotContent", "", func(u *object) bool {
 		// The VolumeSnapshotClass may be gone, so take the clusterID from the snapshot handle.
 		h, err := handle.Parse(cmp.Or(fieldpath.String(u, "status", "snapshotHandle"), fieldpath.String(u, "spec", "source", "snapshotHandle")))
 		return err == nil && c.usesCluster(fieldpath.String(u, "spec", "driver"), h.ClusterID)
@@ -277,7 +277,7 @@ func (c *collector) addSnapshots(ctx context.Context) error {
 		return err
 	}
 
-	return c.addMatchingIfGranted(ctx, snapshotAPI, "VolumeSnapshot", func(u *object) bool {
+	return c.addMatching(ctx, snapshotAPI, "VolumeSnapshot", "", func(u *object) bool {
 		return c.has("VolumeSnapshotContent", "", fieldpath.String(u, "status", "boundVolumeSnapshotContentName"))
 	})
 }

@@ -260,11 +260,12 @@ tests:
       - {expr: 'count(ALERTS{alertname=~"CephPoolGrowthWarning",alertstate="firing"})', eval_time: 14h, exp_samples: [{labels: '{}', value: 1}]}
       - {expr: 'count(ALERTS{alertname=~"CephPoolGrowthWarning",alertstate="firing"})', eval_time: 14h10m, exp_samples: []}
 
-  - name: a healthy cluster with Rook's values, rare scrapes, and a replica on each of two unequal disks
+  - name: a healthy cluster with rare scrapes, and a replica on each of two unequal disks
     interval: 4m
     input_series:
       - {series: 'up{namespace="rook-ceph",job="rook-ceph-mgr"}', values: 1+0x15}
       - {series: 'up{namespace="rook-ceph",job="rook-ceph-exporter"}', values: 1+0x15}
+      - {series: 'castellan_resources{cluster_namespace="rook-ceph",kind="CephCluster"}', values: 1+0x15}
       - {series: 'ceph_prometheus_collect_duration_seconds_count{namespace="rook-ceph",method="get_health"}', values: 1+1x15}
       - {series: 'ceph_osd_metadata{namespace="rook-ceph",ceph_daemon="osd.0",hostname="node0"}', values: 1+0x15}
       - {series: 'ceph_osd_numpg{namespace="rook-ceph",ceph_daemon="osd.0"}', values: 100+0x15}
@@ -275,10 +276,9 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (last_over_time(ALERTS[15m]))', eval_time: 15m, exp_samples: []}
 
-  - name: an operator that never answered, an OSD that flaps and has too many PGs, and a filling node
+  - name: an operator that was never scraped, an OSD that flaps and has too many PGs, and a filling node
     interval: 30s
     input_series:
-      - {series: 'up{namespace="operators",job="rook-ceph-operator-metrics"}', values: 0+0x25}
       - {series: 'ceph_osd_up{namespace="rook-ceph",ceph_daemon="osd.2"}', values: 1+0x15 0 1 0 1 0 1 0}
       - {series: 'node_filesystem_avail_bytes{instance="x",device="/dev/sda"}', values: 30-1x25}
       - {series: 'node_filesystem_size_bytes{instance="x",device="/dev/sda"}', values: 100+0x25}

@@ -57,5 +57,6 @@ clientProfileReplications:
   - {name: east-to-west, localClientProfile: east, remoteClientProfile: west, rbd: {poolMapping: [{name: replicapool, remoteID: "5"}]}}
 imagePullSecrets: [pull, {name: pull-too}]
 rbac:
+  nodeSecrets: [vault]
   secretNamespaces: [more-secrets]
   kmsTenants: {namespaces: [tenant]}

@@ -7,6 +7,10 @@
 {{- range $d := include "ceph-csi-drivers.list" . | fromYamlArray }}
 {{- $_ := unset $dropped .name }}
 {{- include "ceph-csi-drivers.checkSecondDriver" (list $ $d) }}
+{{- /* Only the user knows which Secrets a KMS needs. A wrong guess would break mounts, and all Secrets include Ceph's admin key. */}}
+{{- if and .encryption (ne .type "nfs") $rbac.create (not $rbac.nodeSecrets) (not $rbac.secretsClusterWide) }}
+{{- include "castellan.refuse" (list $ "a driver has encryption, so its node plugins need the Secrets of the KMS: list their names in rbac.nodeSecrets, or add \"rbac: {nodeSecrets: [rook-csi-rbd-node]}\" if the KMS has none") }}
+{{- end }}
 {{- /* Only in ceph-csi-operator's chart does this role cover Secrets. */}}
 {{- $rules := (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" (print .base "-ctrlplugin-cr")).rules }}
 {{- if and $rbac.create (not $rbac.secretsClusterWide) (contains `"secrets"` (toJson $rules)) }}

@@ -159,10 +159,7 @@ granted by name, because the namespace also holds Ceph's admin key and every nod
   verbs: [get]
 - apiGroups: [""]
   resources: [secrets]
-  {{- /* Only the user knows which Secrets a KMS needs, and a wrong guess would break mounts. */}}
-  {{- if or $rbac.nodeSecrets (not .encryption) }}
   resourceNames: {{ $names | uniq | sortAlpha | toJson }}
-  {{- end }}
   verbs: [get]
 {{- end }}
 

@@ -1,7 +1,7 @@
 {{/*
 The handling of values, for all three charts. Edit this file in the chart rook-ceph: hack/manifests copies it to the others.
 Rook's charts ignore what they
-do not know, so these do too, with a warning. "kubectl castellan migrate check" runs the same templates.
+do not know, so these do too, with a warning, unless the key is guarded. "kubectl castellan migrate check" runs the same templates.
 
 Each chart has value-types.json (from hack/chartschema), moved-values.yaml, and a template
 "<chart>.check" in _check.tpl. A refusal is for values that cannot work, would lose data or give away rights, and
@@ -79,7 +79,7 @@ It replaces "value", or removes it if it is unusable.
 {{- include "castellan.clean" $box -}}
 {{- if hasKey $box "value" }}{{ $_ := set $map $key $box.value }}{{ end -}}
 {{- else if not (has (toJson $value) (list "null" "{}" "[]" `""`)) -}}
-{{- include "castellan.warn" (list $root (printf "%s has no effect: %s" $box.path (include "castellan.advice" (set $box "key" $key)))) -}}
+{{- include "castellan.unknownKey" (set $box "key" $key) -}}
 {{- end -}}
 {{- end -}}
 {{- range $key, $value := $type.defaults -}}
@@ -114,7 +114,7 @@ It replaces "value", or removes it if it is unusable.
 {{- $_ := set . "value" (eq (lower $text) "true") -}}
 {{- else if and (eq $want "number") (regexMatch `^-?\d+(\.\d+)?$` $text) -}}
 {{- $_ := set . "value" (float64 $text) -}}
-{{- else if empty $value -}}
+{{- else if or (empty $value) (and (eq $text "auto") (regexMatch `storage\.useAll(Nodes|Devices)$` .path)) -}}
 {{- $_ := unset . "value" -}}
 {{- else if and $scalar (eq $want "slice") (eq (toString $type.elem) "string") -}}
 {{- $_ := set . "value" (list $value) -}}
@@ -135,6 +135,23 @@ It replaces "value", or removes it if it is unusable.
 {{- include "castellan.warn" (list .root (printf "%s has no effect: it %s" .path $problem)) -}}
 {{- end -}}
 {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/*
+Reports an unknown key. Flux and Argo CD show no warning, so a key is refused if ignoring it could format a disk, lose data
+or leave it unprotected. That is judged by its path, by the keys below it, and by where it belongs.
+Takes the dict of castellan.clean, with "key".
+*/}}
+{{- define "castellan.unknownKey" -}}
+{{- $advice := include "castellan.advice" . -}}
+{{- $message := printf "%s has no effect: %s" .path $advice -}}
+{{- $keysBelow := regexFindAll `"\w+":` (toJson .value) -1 -}}
+{{- $guesses := hasPrefix "did you mean" $advice | ternary (regexFind `^did you mean \S+` $advice) "" -}}
+{{- if regexMatch .root.castellan.types.guarded (printf "%s %s %s" .path $keysBelow $guesses) -}}
+{{- include "castellan.refuse" (list .root (printf "%s%s Correct it, or remove it, which keeps what runs" $message (hasSuffix "?" $message | ternary "" "."))) -}}
+{{- else -}}
+{{- include "castellan.warn" (list .root $message) -}}
 {{- end -}}
 {{- end }}
 

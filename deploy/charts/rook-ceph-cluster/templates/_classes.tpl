@@ -54,6 +54,11 @@ for. A lenient class is one for which Rook's chart dropped parameters.
 {{- $class := dict "provisioner" ($v.provisioner | default $provisioner) "reclaimPolicy" ($v.reclaimPolicy | default "Delete") "volumeBindingMode" ($v.volumeBindingMode | default "Immediate") -}}
 {{- $parameters := .parameters -}}
 {{- include "rook-ceph-cluster.addParameters" (list .root $parameters $v.parameters) -}}
+{{- range keys $parameters -}}
+{{- if and (regexMatch `(?i)^encrypt(ed|ion)?$` .) (ne . "encrypted") -}}
+{{- include "castellan.refuse" (list $.root (printf "%s: the parameter %s has no effect, so volumes would not be encrypted: the key is encrypted. Removing it keeps what runs" $.key .)) -}}
+{{- end -}}
+{{- end -}}
 {{- if and $v.useRookDefaults (include "rook-ceph-cluster.fromRook" (list .root "<1.18")) -}}
 {{- $parameters = omit $parameters "csi.storage.k8s.io/controller-publish-secret-name" "csi.storage.k8s.io/controller-publish-secret-namespace" -}}
 {{- end -}}
@@ -121,23 +126,30 @@ allowVolumeExpansion: {{ ne (toString $v.allowVolumeExpansion) "false" }}
 {{- end }}
 
 {{/*
-The imageFeatures of a block class whose parameters set none. Takes (list root name).
+Adds the default parameters of a block class to a map. Takes (list root name map replicated).
 
-Parameters are immutable, so only a class that is known to be new gets exclusive-lock. A chart that
-cannot read the cluster must assume that the class exists, with the features that Rook gave it.
+Parameters are immutable, so an existing class keeps its own. With rookDefaults, a chart that cannot read the cluster
+must assume that the class exists, as that release of Rook created it.
 */}}
-{{- define "rook-ceph-cluster.imageFeatures" -}}
-{{- $chosen := (first .).Values.blockImageFeatures -}}
-{{- $live := lookup "storage.k8s.io/v1" "StorageClass" "" (last .) -}}
-{{- if $chosen -}}
-{{ $chosen }}
-{{- else if $live -}}
-{{ dig "parameters" "imageFeatures" "" $live }}
-{{- else if include "castellan.online" . -}}
-layering,exclusive-lock
-{{- else -}}
-layering
+{{- define "rook-ceph-cluster.addBlockDefaults" -}}
+{{- $root := first . -}}
+{{- $defaults := dict "imageFeatures" "layering,exclusive-lock" -}}
+{{- range $operation, $user := dict "controller-modify" "provisioner" "node-publish" "node" -}}
+{{- $_ := set $defaults (printf "csi.storage.k8s.io/%s-secret-name" $operation) (print "rook-csi-rbd-" $user) -}}
+{{- $_ := set $defaults (printf "csi.storage.k8s.io/%s-secret-namespace" $operation) $root.Release.Namespace -}}
 {{- end -}}
+
+{{- $live := lookup "storage.k8s.io/v1" "StorageClass" "" (index . 1) -}}
+{{- if $live -}}
+{{- range $key := keys $defaults }}{{ $_ := set $defaults $key (dig "parameters" $key "" $live) }}{{ end -}}
+{{- else if and $root.Values.rookDefaults (not (include "castellan.online" .)) -}}
+{{- /* Rook 1.21 has the Secrets for VolumeAttributesClasses, but not in its erasure-coded classes. */ -}}
+{{- if not (and (last .) (include "rook-ceph-cluster.fromRook" (list $root ">=1.21"))) }}{{ $defaults = dict }}{{ end -}}
+{{- $_ := set $defaults "imageFeatures" "layering" -}}
+{{- end -}}
+
+{{- with $root.Values.blockImageFeatures }}{{ $_ := set $defaults "imageFeatures" . }}{{ end -}}
+{{- range $key, $value := $defaults }}{{ if $value }}{{ $_ := set (index $ 2) $key $value }}{{ end }}{{ end -}}
 {{- end }}
 
 {{/* All StorageClasses. */}}
@@ -145,21 +157,15 @@ layering
 {{- range $i, $pool := .Values.cephBlockPools }}
 {{- $parameters := dict "clusterID" $.Release.Namespace "pool" .name }}
 {{- if (.storageClass).useRookDefaults }}
-{{- $_ := set $parameters "imageFeatures" (include "rook-ceph-cluster.imageFeatures" (list $ (.storageClass.name | default .name | toString))) }}
-{{- end }}
-{{- if and (.storageClass).useRookDefaults (include "rook-ceph-cluster.fromRook" (list $ ">=1.21")) }}
-{{- range $operation, $user := dict "controller-modify" "provisioner" "node-publish" "node" }}
-{{- $_ := set $parameters (printf "csi.storage.k8s.io/%s-secret-name" $operation) (print "rook-csi-rbd-" $user) }}
-{{- $_ := set $parameters (printf "csi.storage.k8s.io/%s-secret-namespace" $operation) $.Release.Namespace }}
-{{- end }}
+{{- include "rook-ceph-cluster.addBlockDefaults" (list $ (.storageClass.name | default .name | toString) $parameters true) }}
 {{- end }}
 {{ include "rook-ceph-cluster.storageClass" (dict "root" $ "key" (printf "cephBlockPools[%d]" $i) "name" .name "values" .storageClass "type" "rbd"
   "parameters" $parameters) }}
 {{- end }}
 
 {{- range $i, $pool := .Values.cephECBlockPools }}
-{{- $features := include "rook-ceph-cluster.imageFeatures" (list $ ((.storageClass).name | default .name | toString)) }}
-{{- $parameters := dict "clusterID" $.Release.Namespace "pool" (print .name "-metadata") "dataPool" .name "imageFormat" "2" "imageFeatures" $features "csi.storage.k8s.io/fstype" "ext4" }}
+{{- $parameters := dict "clusterID" $.Release.Namespace "pool" (print .name "-metadata") "dataPool" .name "imageFormat" "2" "csi.storage.k8s.io/fstype" "ext4" }}
+{{- include "rook-ceph-cluster.addBlockDefaults" (list $ ((.storageClass).name | default .name | toString) $parameters false) }}
 {{- range $operation, $user := dict "provisioner" "provisioner" "controller-expand" "provisioner" "controller-publish" "provisioner" "node-stage" "node" }}
 {{- $_ := set $parameters (printf "csi.storage.k8s.io/%s-secret-name" $operation) (print "rook-csi-rbd-" $user) }}
 {{- $_ := set $parameters (printf "csi.storage.k8s.io/%s-secret-namespace" $operation) $.Release.Namespace }}

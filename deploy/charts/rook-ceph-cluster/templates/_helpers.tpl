@@ -46,6 +46,21 @@ default: {{ not (or $old $tag $live) }}
 {{- with (first .).Values.rookDefaults }}{{ if semverCompare (last $) . }}true{{ end }}{{ end -}}
 {{- end }}
 
+{{/*
+"true" if the cluster has Rook's defaults, because it was created with them or without this chart. A cluster keeps its
+defaults for life. An annotation marks the other clusters, and the operator's policy castellan-chart-defaults refuses to
+add it later, which also protects a cluster that Helm cannot see.
+*/}}
+{{- define "rook-ceph-cluster.hasRookDefaults" -}}
+{{- $kept := .Values.rookDefaults -}}
+{{- if .Capabilities.APIVersions.Has "ceph.rook.io/v1/CephCluster" -}}
+{{- with lookup "ceph.rook.io/v1" "CephCluster" .Release.Namespace (include "rook-ceph-cluster.name" .) -}}
+{{- $kept = not (dig "annotations" "castellan.ceph.io/chart-defaults" "" .metadata) -}}
+{{- end -}}
+{{- end -}}
+{{- if $kept }}true{{ end -}}
+{{- end }}
+
 {{/* A resource of ceph.rook.io. Takes (list root kind {name, spec, labels, annotations}). */}}
 {{- define "rook-ceph-cluster.resource" -}}
 {{- $entry := last . -}}

@@ -22,7 +22,11 @@
 {{- include "castellan.warn" (list $ (printf "currentNamespaceOnly is set, so the operator does not watch %s: unset it, and list the namespaces in watchNamespaces" .)) }}
 {{- end }}
 {{- $_ := include "rook-ceph.csiNamespaces" . }}
-{{- if and (($v.monitoring).serviceMonitor).enabled (or (eq (toString $v.operatorMetricsBindAddress) "0") (and $v.useOperatorHostNetwork (not $v.operatorMetricsBindAddress))) }}
+{{- $monitor := ($v.monitoring).serviceMonitor | default dict }}
+{{- $noMetrics := or (eq (toString $v.operatorMetricsBindAddress) "0") (and $v.useOperatorHostNetwork (not $v.operatorMetricsBindAddress)) }}
+{{- if not (hasKey $monitor "enabled") }}
+{{- $_ := set $monitor "enabled" (and (not $noMetrics) (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/ServiceMonitor")) }}
+{{- else if and $monitor.enabled $noMetrics }}
 {{- $_ := unset $v.monitoring "serviceMonitor" }}
 {{- include "castellan.warn" (list . "monitoring.serviceMonitor has no effect: the operator serves no metrics until operatorMetricsBindAddress is an address") }}
 {{- end }}

@@ -131,3 +131,21 @@
         variables.after[?'mapping'].orValue('') != '{}' ||
         !variables.before[?'mapping'].orValue('').startsWith('{"node":{"')
       message: this would overwrite the mons of the Ceph cluster in this namespace; import the external cluster into another one
+---
+# Under Argo CD, the cluster chart cannot see which defaults a cluster was created with. It marks what it has assumed.
+{{ include "rook-ceph.policy" (list . "castellan-chart-defaults") }}
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [ceph.rook.io], apiVersions: [v1], operations: [UPDATE], resources: [cephclusters]}
+  variables:
+    - {name: before, expression: "'castellan.ceph.io/chart-defaults' in oldObject.metadata.?annotations.orValue({})"}
+    - {name: after, expression: "'castellan.ceph.io/chart-defaults' in object.metadata.?annotations.orValue({})"}
+  validations:
+    - expression: variables.before || !variables.after
+      message: >-
+        this cluster was created with Rook's defaults, and others would change its disks, pools and StorageClasses: add
+        "rookDefaults: v1.20", or the release of Rook that it came from, to the values of the chart rook-ceph-cluster
+    - expression: variables.after || !variables.before || object.spec.?storage == oldObject.spec.?storage
+      message: >-
+        this cluster was created with Castellan's defaults, and Rook's could format more disks: remove rookDefaults from
+        the values of the chart rook-ceph-cluster, or keep the annotation castellan.ceph.io/chart-defaults

@@ -40,9 +40,12 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [get, list]
-  # Scheduled backups hold the PVCs and their namespaces, with the labels that policies select.
+  # Scheduled backups hold the PVCs, their snapshots and their namespaces, with the labels that policies select.
   - apiGroups: [""]
     resources: [namespaces, persistentvolumeclaims]
+    verbs: [list]
+  - apiGroups: [snapshot.storage.k8s.io]
+    resources: [volumesnapshotclasses, volumesnapshotcontents, volumesnapshots]
     verbs: [list]
   # Attached volumes block the removal of their cephx key, and show what a lost node holds.
   - apiGroups: [storage.k8s.io]

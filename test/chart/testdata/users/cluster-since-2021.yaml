@@ -40,11 +40,10 @@ cephClusterSpec:
   storage:
     useAllNodes: false
     useAllDevices: false
-    osdsPerDevice: 1
     nodes:
       - name: one
         deviceFilter:
-        devices: [{name: /dev/disk/by-id/nvme-a, deviceClass: nvme}]
+        devices: [{name: /dev/disk/by-id/nvme-a}]
 cephBlockPools:
   - name: ceph-blockpool
     failureDomain: host
@@ -55,7 +54,6 @@ cephBlockPools:
       name: ceph-block
       mountOptions: [discard]
       allowedTopologies: {}
-      imageFeatures: layering
       parameters: {imageFormat: 2, csi.storage.k8s.io/fstype: "{{ .Values.fstype }}"}
 cephFileSystems:
   shared:
@@ -64,7 +62,6 @@ cephFileSystems:
       metadataPool: {replicated: {size: 3}}
       dataPools: [{name: data0, replicated: {size: 3}}]
       metadataServer: {activeCount: 1, activestandby: true, resources: *small}
-      storageClass: {enabled: true}
 cephObjectStores:
   - name: s3
     spec:

@@ -1,0 +1,41 @@
+{{/* The defaults that depend on rook-ceph-cluster.hasRookDefaults. These templates complete .Values in place. */}}
+
+{{/* Resolves "auto" in cephClusterSpec.storage, and refuses values that leave the choice of disks open. */}}
+{{- define "rook-ceph-cluster.defaultStorage" -}}
+{{- $given := (.castellan.given.cephClusterSpec).storage -}}
+{{- $storage := (.Values.cephClusterSpec).storage -}}
+{{- if and (kindIs "map" $given) (kindIs "map" $storage) -}}
+{{- $autoNodes := eq (toString $given.useAllNodes) "auto" -}}
+{{- $autoDevices := eq (toString $given.useAllDevices) "auto" -}}
+
+{{- if include "rook-ceph-cluster.hasRookDefaults" . -}}
+{{- if $autoNodes }}{{ $_ := set $storage "useAllNodes" true }}{{ end -}}
+{{- if $autoDevices }}{{ $_ := set $storage "useAllDevices" true }}{{ end -}}
+{{- else -}}
+{{- $selects := false -}}
+{{- range append ($storage.nodes | default list) $storage -}}
+{{- $selects = or $selects .useAllDevices .devices .deviceFilter .devicePathFilter -}}
+{{- end -}}
+{{- if and $autoNodes $selects (not $storage.nodes) }}{{ $_ := set $storage "useAllNodes" true }}{{ end -}}
+{{- if and $autoDevices (not $selects) (not $storage.storageClassDeviceSets) (not (.Values.cephClusterSpec.external).enable) -}}
+{{- include "castellan.refuse" (list . "cephClusterSpec.storage selects no disk: list the disks to format in nodes[].devices, or set deviceFilter, storageClassDeviceSets or useAllDevices. For a cluster that exists already, add \"rookDefaults: v1.20\" instead, or the release of Rook that it came from") -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/*
+Gives a layout to each object store's data pool that has only a failure domain. With one coding chunk, Ceph writes without
+redundancy while a node is drained. A pool's layout cannot be changed, so Rook's default stays where it was used.
+*/}}
+{{- define "rook-ceph-cluster.defaultDataPools" -}}
+{{- range .Values.cephObjectStores -}}
+{{- $pool := (.spec).dataPool | default dict -}}
+{{- if or (not $pool.failureDomain) $pool.replicated $pool.erasureCoded -}}
+{{- else if include "rook-ceph-cluster.hasRookDefaults" $ -}}
+{{- $_ := set $pool "erasureCoded" (dict "dataChunks" 2 "codingChunks" 1) -}}
+{{- else -}}
+{{- $_ := set $pool "replicated" (dict "size" 3) -}}
+{{- end -}}
+{{- end -}}
+{{- end }}

@@ -1,0 +1,2 @@
+cephClusterSpec:
+  storage: {useAllDevices: true}
