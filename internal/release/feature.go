@@ -27,6 +27,8 @@ const (
 	ScheduleUnits Feature = "schedule-units"
 	// MirrorDirectoryList is the command "fs snapshot mirror ls".
 	MirrorDirectoryList Feature = "mirror-directory-list"
+	// StrictPGTarget means that the autoscaler changes no pool while all pools together would exceed mon_target_pg_per_osd.
+	StrictPGTarget Feature = "strict-pg-target"
 	// UnsafeElasticSharedBlobs is the bug for which new OSDs need bluestore_elastic_shared_blobs=false.
 	UnsafeElasticSharedBlobs Feature = "unsafe-elastic-shared-blobs"
 )
@@ -58,6 +60,8 @@ func supportedSpans(f Feature) []span {
 		return []span{{first: V(18, 2, 5)}}
 	case MirrorDirectoryList: // pull requests 60178 and 60177
 		return []span{{first: V(18, 2, 5), end: V(19, 0, 0)}, {first: V(19, 2, 4)}}
+	case StrictPGTarget: // release notes of 20.2.5, pull request 70730
+		return []span{{first: V(20, 2, 5)}}
 	case UnsafeElasticSharedBlobs: // tracker 70390
 		return []span{{first: V(19, 0, 0), end: V(19, 2, 4)}}
 	}
@@ -68,4 +72,12 @@ func supportedSpans(f Feature) []span {
 // oldest daemon's version (see Running.Oldest).
 func (v Version) Has(f Feature) bool {
 	return slices.ContainsFunc(supportedSpans(f), func(s span) bool { return s.contains(v) })
+}
+
+// TargetPGsPerOSD returns the release's default of mon_target_pg_per_osd.
+func (v Version) TargetPGsPerOSD() int {
+	if v.Major >= 21 {
+		return 200
+	}
+	return 100
 }

@@ -20,6 +20,8 @@ type Map struct {
 	// RuleUsers counts the pools of each CRUSH rule, by the rule's ID.
 	RuleUsers   map[int]int
 	StretchMode osd.Stretch
+	// NoAutoscale is the flag that pauses the PG autoscaler for all pools.
+	NoAutoscale bool
 	// Release is require_osd_release, such as "reef".
 	Release string
 }
@@ -48,6 +50,7 @@ func (m *Map) UnmarshalJSON(b []byte) error {
 		} `json:"pools"`
 		Profiles map[string]Profile `json:"erasure_code_profiles"`
 		Stretch  osd.Stretch        `json:"stretch_mode"`
+		Flags    []string           `json:"flags_set"`
 		Release  string             `json:"require_osd_release"`
 	}
 
@@ -62,6 +65,7 @@ func (m *Map) UnmarshalJSON(b []byte) error {
 		Profiles:    dump.Profiles,
 		RuleUsers:   map[int]int{},
 		StretchMode: dump.Stretch,
+		NoAutoscale: slices.Contains(dump.Flags, "noautoscale"),
 		Release:     dump.Release,
 	}
 	for _, p := range dump.Pools {
@@ -81,6 +85,12 @@ func (d Detail) HasFlag(flag string) bool {
 func (d Detail) HasApplication(app string) bool {
 	_, ok := d.Applications[app]
 	return ok
+}
+
+// Number returns an integer of Options, or 0 if it is not set.
+func (d Detail) Number(key string) int {
+	n, _ := d.Options[key].(float64)
+	return int(n)
 }
 
 // Setting returns a variable of `osd pool set` or a field of `osd pool set-quota`, in the form in

@@ -25,6 +25,13 @@ const (
 	TypeErasure    = 3
 )
 
+const (
+	// DefaultMinPGs is the autoscaler's minimum for a pool without pg_num_min.
+	DefaultMinPGs = 32
+	// MaxPGsPerOSD is the default of mon_max_pg_per_osd in Ceph 18 to 20. Ceph 21 allows twice as many.
+	MaxPGsPerOSD = 250
+)
+
 // Detail is one pool in the output of `osd pool ls detail`.
 type Detail struct {
 	ID      int    `json:"pool_id"`

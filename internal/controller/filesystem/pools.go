@@ -34,6 +34,8 @@ func desiredPools(filesystem *cephv1.CephFilesystem) []pools.Desired {
 		Field:       "spec.metadataPool",
 		Application: fs.Application,
 		Spec:        filesystem.Spec.MetadataPool.PoolSpec,
+
+		DefaultMinPGs: 16, // set by `fs new`
 	}}
 	for i, name := range filesystem.DataPoolNames() {
 		field := fmt.Sprintf("spec.dataPools[%d]", i)

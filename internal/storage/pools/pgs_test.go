@@ -3,14 +3,17 @@ package pools
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
@@ -136,6 +139,7 @@ func TestExistingPoolKeepsItsPGs(t *testing.T) {
 	if err := pool.Create(pool.Spec{Name: "adopted"}).Do(t.Context(), fake); err != nil {
 		t.Fatal(err)
 	}
+	fake.Autoscale()
 	applyAndAutoscale(t, fake, replicatedWith("bulky", map[string]string{"bulk": "true"}))
 
 	// Rook's chart sets bulk for the store's data, and ours does not.
@@ -146,5 +150,118 @@ func TestExistingPoolKeepsItsPGs(t *testing.T) {
 	}
 	if bulky := all["bulky"]; bulky.PGNum != 128 || !bulky.HasFlag("bulk") {
 		t.Errorf("without bulk in its spec, the pool has %d PGs and the flags %s, want 128 and bulk", bulky.PGNum, bulky.FlagsNames)
+	}
+}
+
+func TestChartsPoolsGetTheirPGsOnEachRelease(t *testing.T) {
+	for _, version := range []string{"18.2.7", "19.2.3", "20.2.4", "20.2.5", "21.2.0"} {
+		for osds, want := range map[int]int{3: 16, 4: 32, 5: 32} {
+			t.Run(fmt.Sprintf("%s on %d OSDs", version, osds), func(t *testing.T) {
+				desired := poolsOfChart(t)
+				all := applyAndAutoscale(t, cephtest.Healthy(t, osds, 1, cephtest.Release(version)), desired...)
+				for _, data := range desired[:3] {
+					if got := all[data.Name].PGNum; got != want {
+						t.Errorf("pool %s has %d PGs, want %d", data.Name, got, want)
+					}
+				}
+			})
+		}
+	}
+}
+
+// planOnly returns the plan for one pool.
+func planOnly(t *testing.T, fake *cephtest.Cluster, desired Desired) kit.Plan {
+	t.Helper()
+	state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, desired)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return state.Plan(desired)
+}
+
+func TestCountOfNewPoolIsItsMinimum(t *testing.T) {
+	for _, c := range []struct {
+		parameters       map[string]string
+		defaultMin, want int
+	}{
+		{want: 32},
+		{defaultMin: 16, want: 16},
+		{parameters: map[string]string{"pg_num_min": "64"}, defaultMin: 16, want: 64},
+		{parameters: map[string]string{"pg_num_max": "8"}, want: 8},
+		{parameters: map[string]string{"pg_num": "4"}, want: 4},
+		{parameters: map[string]string{"pg_autoscale_mode": "off"}, want: 0},
+	} {
+		desired := replicatedWith("p", c.parameters)
+		desired.DefaultMinPGs = c.defaultMin
+		do := planOnly(t, cephtest.Healthy(t, 4, 1), desired).Do
+		if got, _ := do[len(do)-1].(Create).Command.Args["pg_num"].(int); got != c.want {
+			t.Errorf("with %v and a default minimum of %d, pg_num = %d, want %d", c.parameters, c.defaultMin, got, c.want)
+		}
+	}
+}
+
+func TestPoolLeftAtOnePGGetsItsMinimum(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		created    pool.Spec
+		byHand     []ceph.Change
+		parameters map[string]string
+		want       int
+	}{
+		{name: "Ceph's minimum", want: 32},
+		{name: "its own minimum", created: pool.Spec{PGNumMin: 16}, want: 16},
+		{name: "its maximum", created: pool.Spec{PGNumMax: 8}, want: 8},
+		{name: "a minimum of one", created: pool.Spec{PGNumMin: 1}, want: 1},
+		{name: "more than one PG", created: pool.Spec{PGNum: 2}, want: 2},
+		{name: "the spec asks for one", parameters: map[string]string{"pg_num": "1"}, want: 1},
+		{name: "the autoscaler is off", created: pool.Spec{PGNum: 1, AutoscaleMode: "off"}, want: 1},
+		{name: "the spec turns it off", parameters: map[string]string{"pg_autoscale_mode": "off"}, want: 1},
+		{name: "nopgchange", byHand: []ceph.Change{pool.Set("p", "nopgchange", "true")}, want: 1},
+		{name: "noautoscale", byHand: []ceph.Change{{Command: ceph.Cmd("osd set", "key", "noautoscale")}}, want: 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			fake := cephtest.Healthy(t, 3, 1, cephtest.Release("20.2.5"))
+			fake.SetOption("global", "mon_target_pg_per_osd", "0") // the autoscaler has no room
+			c.created.Name = "p"
+			for _, change := range append([]ceph.Change{pool.Create(c.created)}, c.byHand...) {
+				if err := change.Do(t.Context(), fake); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			desired := replicatedWith("p", c.parameters)
+			if got := applyAndAutoscale(t, fake, desired)["p"].PGNum; got != c.want {
+				t.Errorf("the pool has %d PGs, want %d", got, c.want)
+			}
+			if do := planOnly(t, fake, desired).Do; len(do) > 0 {
+				t.Errorf("actions = %v, want none in the steady state", do)
+			}
+		})
+	}
+}
+
+// The mons count the pools of one CRUSH rule against their limit, which this pool's minimum would exceed.
+func TestPoolWithoutRoomIsCreatedAndGetsItsPGsLater(t *testing.T) {
+	fake := cephtest.Healthy(t, 3, 1, cephtest.Release("20.2.5"))
+	if err := pool.Create(pool.Spec{Name: "large", PGNum: 240, AutoscaleMode: "off"}).Do(t.Context(), fake); err != nil {
+		t.Fatal(err)
+	}
+	desired := replicatedWith("p", map[string]string{"crush_rule": "replicated_rule"})
+	warning := func() string {
+		for _, condition := range planOnly(t, fake, desired).Conditions {
+			if condition.Type == names.ConditionAutoscalerBlocked && condition.Reason == ReasonTooManyPGs {
+				return condition.Message
+			}
+		}
+		return ""
+	}
+
+	if got := applyAndAutoscale(t, fake, desired)["p"].PGNum; got != 1 || !strings.Contains(warning(), "Pool p has one PG") {
+		t.Errorf("the pool has %d PGs and the warning %q, want one PG and a warning about it", got, warning())
+	}
+
+	fake.SetOption("global", "mon_max_pg_per_osd", "300")
+	if got := applyAndAutoscale(t, fake, desired)["p"].PGNum; got != 16 || warning() != "" {
+		t.Errorf("with room, the pool has %d PGs and the warning %q, want 16 and none", got, warning())
 	}
 }

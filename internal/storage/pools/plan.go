@@ -52,7 +52,7 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 	}
 
 	var plan kit.Plan
-	var pendingMoves, redundancyWarnings, overlapWarnings []string
+	var pendingMoves, redundancyWarnings, overlapWarnings, onePGWarnings []string
 	for _, desiredPool := range desired {
 		have, exists := s.Pools[desiredPool.Name]
 		if !exists {
@@ -61,17 +61,27 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 			continue
 		}
 
+		// The split comes first, because Ceph refuses a pg_num_min above the pool's count.
+		split, onePGWarning := s.planFirstSplit(desiredPool, have)
+		plan.Do = append(plan.Do, split...)
 		plan.Do = append(plan.Do, s.update(desiredPool, have)...)
+
+		onePGWarnings = append(onePGWarnings, onePGWarning)
 		pendingMoves = append(pendingMoves, s.placement(desiredPool, have).pending)
 		redundancyWarnings = append(redundancyWarnings,
 			cmp.Or(s.shortageWarning(desiredPool), s.redundancyWarning(desiredPool, have), s.singleCopyWarning(desiredPool, have)))
 		overlapWarnings = append(overlapWarnings, s.overlapWarning(have))
 	}
 
+	autoscalerBlocked := advisory(names.ConditionAutoscalerBlocked, ReasonTooManyPGs, onePGWarnings)
+	if autoscalerBlocked.Status == "" {
+		autoscalerBlocked = advisory(names.ConditionAutoscalerBlocked, "OverlappingRoots", overlapWarnings)
+	}
+
 	plan.Conditions = []kit.Condition{
 		advisory(names.ConditionPlacementPending, "CrushUpdateNotAllowed", pendingMoves),
 		advisory(names.ConditionRedundancyReduced, "TooFewFailureDomains", redundancyWarnings),
-		advisory(names.ConditionAutoscalerBlocked, "OverlappingRoots", overlapWarnings),
+		autoscalerBlocked,
 		advisory(names.ConditionSettingsIgnored, "Unsupported", append(withoutEffect(desired), s.ignoredInStretch(desired)...)),
 	}
 	return plan
@@ -130,9 +140,10 @@ func advisory(condition, reason string, messages []string) kit.Condition {
 // the other settings.
 func (s State) create(desired Desired) (do []kit.Action) {
 	rule, creation := s.ensureRule(desired)
+	count, minimum := s.pgsOfNewPool(desired, rule)
 	spec := pool.Spec{
 		Name: desired.Name, Rule: rule, AutoscaleMode: desired.Spec.Parameters["pg_autoscale_mode"],
-		PGNum: desired.number("pg_num"), PGNumMin: s.minPGsOfNewPool(desired), PGNumMax: desired.number("pg_num_max"),
+		PGNum: count, PGNumMin: minimum, PGNumMax: desired.number("pg_num_max"),
 	}
 
 	if desired.Spec.IsErasureCoded() {
@@ -146,7 +157,7 @@ func (s State) create(desired Desired) (do []kit.Action) {
 
 	// Ceph's refusal is reported against a field. With an explicit PG count, that is the likely cause.
 	field := desired.Field
-	if spec.PGNum > 0 {
+	if desired.number("pg_num") > 0 {
 		field += ".parameters.pg_num"
 	}
 

@@ -35,6 +35,8 @@ type Desired struct {
 	// FixedApplication makes Application the tag even if Spec names another. unhandled.OfChild reports the ignored field.
 	FixedApplication bool
 	Spec             cephv1.PoolSpec
+	// DefaultMinPGs is the pg_num_min that Ceph gives the pool once it is in use, or 0 for an ordinary pool.
+	DefaultMinPGs int
 
 	// ignored holds the invalid parameters that Plan has taken out of Spec, each with its problem. They keep their values in Ceph.
 	ignored map[string]string
@@ -71,7 +73,7 @@ func (d Desired) number(key string) int {
 // State is the observed state of a cluster's pools. It is shared between reconciles and must not
 // be modified.
 type State struct {
-	// Map comes from the OSD map. It gives State the fields Pools, Profiles, RuleUsers, StretchMode and Release.
+	// Map comes from the OSD map. It gives State the fields Pools, Profiles, RuleUsers, StretchMode, NoAutoscale and Release.
 	pool.Map
 	Crush crush.Map
 	Usage []status.PoolDF

@@ -135,6 +135,9 @@ func TestRookSemantics(t *testing.T) {
 
 // carryOut sends the Ceph commands of an action, which is a change or a kit.Each of them.
 func carryOut(ctx context.Context, c ceph.Commander, action kit.Action) error {
+	if withEvent, ok := action.(kit.WithEvent); ok {
+		action = withEvent.Then
+	}
 	each, ok := action.(kit.Each)
 	if !ok {
 		return action.(change).Do(ctx, c)

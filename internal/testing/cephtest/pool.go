@@ -223,10 +223,9 @@ func (c *Cluster) poolCreate(a args) reply {
 	if pgNum == 0 {
 		pgNum = c.optionInt("osd_pool_default_pg_num", 32)
 
-		// Ceph starts an autoscaled pool with one PG, and the autoscaler then raises the count to the pool's minimum.
-		autoscaled := cmp.Or(a.str("autoscale_mode"), c.optionFor("global", "osd_pool_default_pg_autoscale_mode"), "on") == "on"
-		if autoscaled && a.has("pg_num_min") {
-			pgNum = min(pgNum, a.num("pg_num_min"))
+		// An autoscaled pool starts with one PG, whatever its pg_num_min.
+		if cmp.Or(a.str("autoscale_mode"), c.optionFor("global", "osd_pool_default_pg_autoscale_mode"), "on") == "on" {
+			pgNum = 1
 		}
 	}
 	size, rule, profile := c.optionInt("osd_pool_default_size", 3), a.str("rule"), ""
@@ -266,11 +265,8 @@ func (c *Cluster) poolCreate(a args) reply {
 		}
 		size = n
 	}
-	// Ceph assumes at least three OSDs.
-	perOSD := (c.pgTotal() + pgNum*size) / max(len(c.osd.byID), 3)
-	if limit := c.optionInt("mon_max_pg_per_osd", 250); perOSD > limit {
-		return fail(syscall.ERANGE, "pg_num %d size %d for this pool would result in %d cumulative PGs per OSD which exceeds the mon_max_pg_per_osd value of %d",
-			pgNum, size, perOSD, limit)
+	if refusal, refused := c.checkPGLimit(rule, pgNum, pgNum, size); refused {
+		return refusal
 	}
 	p := c.newPool(name, pgNum, size, rule)
 	p.erasure, p.profile, p.k = erasure, profile, k
@@ -295,12 +291,20 @@ func (c *Cluster) poolCreate(a args) reply {
 	return done("pool '%s' created", name)
 }
 
-func (c *Cluster) pgTotal() int {
-	n := 0
+// checkPGLimit refuses a count of pgNum, of which added are new, if that exceeds mon_max_pg_per_osd. Ceph counts only the
+// pools with the same rule, and assumes at least three OSDs.
+func (c *Cluster) checkPGLimit(rule string, pgNum, added, size int) (refusal reply, refused bool) {
+	replicas := added * size
 	for _, p := range c.pools {
-		n += p.pgNum * p.size
+		if p.rule == rule {
+			replicas += p.pgNum * p.size
+		}
 	}
-	return n
+
+	perOSD := replicas / max(len(c.osd.byID), 3)
+	limit := c.optionInt("mon_max_pg_per_osd", 250*c.pgDefaultsFactor())
+	return fail(syscall.ERANGE, "pg_num %d size %d for this pool would result in %d cumulative PGs per OSD which exceeds the mon_max_pg_per_osd value of %d",
+		pgNum, size, perOSD, limit), perOSD > limit
 }
 
 func (c *Cluster) poolSet(a args) reply {
@@ -356,6 +360,12 @@ func (c *Cluster) poolSet(a args) reply {
 		}
 		if n < 1 {
 			return fail(syscall.EINVAL, "specified pg_num %d < 1", n)
+		}
+		if p.flags["nopgchange"] {
+			return fail(syscall.EPERM, "pool pg_num change is disabled; you must unset nopgchange flag for the pool first")
+		}
+		if refusal, refused := c.checkPGLimit(p.rule, n, n-p.pgNum, p.size); refused && n > p.pgNum {
+			return refusal
 		}
 		p.pgNum = n
 	case "pgp_num":

@@ -238,8 +238,8 @@ func (c *Controller) readNodeOptions(
 	return opts, problems, nil
 }
 
-// readOSDState reads the OSD map, and what depends on it: the pending CRUSH root, the progress of bootstrap, and the
-// release for require-osd-release. It queries daemon versions only while that setting differs from the accepted release.
+// readOSDState reads the OSD map, and what depends on it: the PG target, the pending CRUSH root, the progress of bootstrap,
+// and the release for require-osd-release. It queries daemon versions only while that setting differs from the accepted release.
 func (c *Controller) readOSDState(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
 	var err error
 	observed.OSDMap, err = cephosd.Recent(ctx, ceph.Recently(commander))
@@ -247,6 +247,7 @@ func (c *Controller) readOSDState(ctx context.Context, cl *cephv1.CephCluster, c
 		return fmt.Errorf("reading the OSD map: %w", err)
 	}
 	observed.HasOSDMap = true
+	observed.Desired = merge(observed.Desired, pgTargetDefault(cl, observed.OSDMap))
 
 	observed.PendingRoot, err = pendingRoot(ctx, cl, ceph.Recently(commander), len(observed.OSDMap.Pools))
 	if err != nil {

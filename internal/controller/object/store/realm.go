@@ -213,7 +213,7 @@ func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Clust
 
 	root, exists := observed.pools.Pool(rgw.RootPool)
 	if !exists { // with Ceph's default size and rule, until a zone has others
-		plan.Do = append(plan.Do, pools.Create{Change: pool.Create(pool.Spec{Name: rgw.RootPool, PGNum: 8})})
+		plan.Do = append(plan.Do, pools.Create{Change: pool.Create(pool.Spec{Name: rgw.RootPool, PGNum: 8, PGNumMin: 8})})
 	}
 	if !root.HasApplication("rgw") {
 		plan.Do = append(plan.Do, tagRootPool())
