@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/osd/choice"
 	"github.com/castellan-storage/castellan/internal/node/osd/provision"
 	"github.com/castellan-storage/castellan/internal/node/osd/pvc"
+	"github.com/castellan-storage/castellan/internal/node/osd/shield"
 	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -65,8 +66,12 @@ func provisionCmd() *cobra.Command {
 	}
 }
 
-// setUpCephTools writes the ceph.conf, lvm.conf and directories needed to create OSDs in this pod.
+// setUpCephTools writes the ceph.conf, lvm.conf and directories needed to create OSDs in this pod, and makes ceph-volume safe to run.
 func setUpCephTools(ctx context.Context, node inspect.Node, fsid, monHost string) error {
+	if err := shield.DisableNVMeFormat(); err != nil {
+		return err
+	}
+
 	options, err := mkfsOptions(ctx, run.Exec{Log: os.Stderr})
 	if err != nil {
 		return err

@@ -61,6 +61,11 @@ func defects() []defect {
 		remedy:  "use " + Advised,
 		source:  "Rook's issue 16839",
 	}, {
+		in:      []span{{V(20, 2, 2), V(20, 2, 3)}},
+		problem: "formats an NVMe drive for each OSD of `osdsPerDevice`, and so erases the OSD before, which Castellan prevents",
+		remedy:  "use " + Advised,
+		source:  "Tracker 78615",
+	}, {
 		in:      []span{{V(18, 0, 0), V(19, 2, 6)}, {V(20, 0, 0), V(20, 2, 4)}},
 		problem: "lets any key with `mon allow r` read the config-key store, which holds the dm-crypt keys, and has three more CVEs",
 		remedy:  "use " + Advised,

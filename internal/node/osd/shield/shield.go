@@ -2,7 +2,7 @@
 // ceph-volume destroys every LV on the node tagged with the new OSD's id, and ids are not unique
 // across clusters.
 //
-// ceph-volume runs only after LVM confirms that the LVs are hidden.
+// ceph-volume runs only after LVM confirms that the LVs are hidden. The package also keeps it from formatting NVMe drives.
 package shield
 
 import (
