@@ -90,14 +90,37 @@ func (r *Reporter) read() (map[string]fs.Progress, error) {
 			if all[filesystem] == nil {
 				all[filesystem] = fs.Progress{}
 			}
-			directories := all[filesystem][peer]
-			if err := r.query(socket, command, &directories); err != nil {
+			var reply json.RawMessage
+			if err := r.query(socket, command, &reply); err != nil {
 				return nil, err
 			}
-			all[filesystem][peer] = directories
+			if err := addDirectories(all[filesystem], peer, reply); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return all, err
+}
+
+// addDirectories adds the reply to `fs mirror peer status` to progress. Up to Ceph 20, its keys are the directories. Ceph 21
+// nests their status below metrics/DIRECTORY/peer/UUID. No directory is called "metrics", because the paths are absolute.
+func addDirectories(progress fs.Progress, peer string, reply []byte) error {
+	var nested struct {
+		Metrics map[string]struct {
+			Peer map[string]fs.DirectoryProgress `json:"peer"`
+		} `json:"metrics"`
+	}
+	directories := progress[peer]
+	if err := cmp.Or(json.Unmarshal(reply, &directories), json.Unmarshal(reply, &nested)); err != nil {
+		return err
+	}
+
+	delete(directories, "metrics")
+	for path, directory := range nested.Metrics {
+		directories[path] = directory.Peer[peer]
+	}
+	progress[peer] = directories
+	return nil
 }
 
 func (r *Reporter) query(socket, command string, into any) error {
