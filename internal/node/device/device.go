@@ -61,6 +61,16 @@ type Inventory struct {
 	Failed bool `json:"failed,omitempty"`
 }
 
+// Without returns the inventory as if it did not have these reasons. A device that was rejected without a reason stays so.
+func (i Inventory) Without(reasons ...string) Inventory {
+	left := slices.DeleteFunc(slices.Clone(i.Rejected), func(reason string) bool { return slices.Contains(reasons, reason) })
+	if len(left) < len(i.Rejected) {
+		i.Rejected = left
+		i.Available = len(left) == 0
+	}
+	return i
+}
+
 // MinSize is the smallest data device that ceph-volume accepts: 5 GiB.
 const MinSize = 5 << 30
 
@@ -87,6 +97,11 @@ const HasFilesystem = "Has a FileSystem"
 // HasBackupGPT is the rejection reason for a disk that has only the backup of a GPT, at its end. ceph-volume has no
 // such check, and udev does not record that backup.
 const HasBackupGPT = "Has the backup of a GPT at its end"
+
+// HasUnknownData is the rejection reason for a device that begins with random bytes. Those may be an encrypted volume
+// without a header, but a shredded disk and a new encrypted cloud volume look the same. The reason therefore counts only
+// where a device is chosen without the user's word that it is meant. ceph-volume has no such check.
+const HasUnknownData = "Has random data at its start"
 
 // The rejection reasons for a device that has partitions, a partition table, or LVM. The reason for a table other than GPT
 // is "Has a <type>" followed by PartitionTableSuffix.

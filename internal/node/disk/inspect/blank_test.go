@@ -29,6 +29,7 @@ func TestCheckBlank(t *testing.T) {
 			blkid:   answer{out: "TYPE=ext4\nUSAGE=filesystem\n"},
 			wantErr: "/dev/sdb is not blank: Has a FileSystem",
 		},
+		"random data":  {head: randomBlock(), size: sizeOfSDB, blkid: nothing},
 		"an OSD":       {head: bluestore(), size: sizeOfSDB, blkid: nothing, wantErr: "Has BlueStore device label"},
 		"another disk": {size: sizeOfSDB, blkid: nothing, udev: "E:ID_SERIAL_SHORT=B2\n", wantErr: "not the same disk"},
 		"another size": {size: 2 * sizeOfSDB, blkid: nothing, wantErr: "not the same disk"},

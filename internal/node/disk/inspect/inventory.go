@@ -326,6 +326,19 @@ func evaluate(facts evidence) device.Inventory {
 	knownToUdev := dev.FSType != "" && !markedForMultipath
 	rejectIf(!isLVM && (probedType != "" || knownToUdev || facts.signatures["USAGE"] != ""), device.HasFilesystem)
 
+	// Only the first block is judged, and it need not be zeros, because wipefs erases nothing but a signature.
+	rejectIf(looksRandom(facts.head), device.HasUnknownData)
+
 	slices.Sort(reasons)
 	return device.Inventory{Available: len(reasons) == 0, Rejected: reasons, BeingReplaced: replaced}
+}
+
+// looksRandom reports whether a block of label.Size bytes is encrypted, compressed or random. In such a block each byte
+// value occurs about 16 times, and 64 times is twelve standard deviations more. A header of any format has far more zeros.
+func looksRandom(block []byte) bool {
+	var occurrences [256]int
+	for _, b := range block {
+		occurrences[b]++
+	}
+	return len(block) == label.Size && slices.Max(occurrences[:]) <= 64
 }

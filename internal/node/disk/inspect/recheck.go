@@ -127,7 +127,7 @@ func (n Node) CheckBlank(ctx context.Context, dev device.Device) error {
 	if err != nil {
 		return err
 	}
-	if !inventory.Available {
+	if !inventory.Without(device.HasUnknownData).Available { // whoever chose the device has judged such data
 		return fmt.Errorf("%s is not blank: %s", dev.Path, strings.Join(inventory.Rejected, "; "))
 	}
 	return nil

@@ -133,7 +133,11 @@ func decide(verdict Verdict, devices []device.Device, sel Selection, facts Facts
 		return selection, false
 	}
 
-	if why, bad := whyNotBlank(verdict.Device); bad {
+	dev := verdict.Device
+	if verdict.Ref != "" {
+		dev = asNamed(dev)
+	}
+	if why, bad := whyNotBlank(dev); bad {
 		return why, false
 	}
 	if why, bad := whyMetadataUnusable(verdict.Config, devices, facts, assigned); bad {
@@ -342,6 +346,14 @@ func selects(dev device.Device, ref string, sel Selection, facts Facts) (explana
 	return explanation{wire.NotSelected, "the spec selects no device of this node"}, false
 }
 
+// asNamed returns a device without the objection that the user overrules by naming it.
+func asNamed(dev device.Device) device.Device {
+	if dev.Inventory != nil {
+		dev.Inventory = new(dev.Inventory.Without(device.HasUnknownData))
+	}
+	return dev
+}
+
 // whyNotBlank returns why a device is not verified blank. It applies however the device was selected.
 func whyNotBlank(dev device.Device) (explanation, bool) {
 	switch {
@@ -364,6 +376,9 @@ func whyNotBlank(dev device.Device) (explanation, bool) {
 		return explanation{wire.HasData, "it holds a filesystem or another signature"}, true
 	case slices.Equal(dev.Inventory.Rejected, []string{device.HasBackupGPT}):
 		return explanation{wire.HasData, "it holds the backup of a gpt partition table at its end, so its partitions may still hold data"}, true
+	case slices.Equal(dev.Inventory.Rejected, []string{device.HasUnknownData}):
+		return explanation{wire.Unavailable, "it begins with random data, as an encrypted disk does; " +
+			"only if nothing on it is needed, list it in devices or zero its first MiB"}, true
 	case !dev.Inventory.Available:
 		msg := "ceph-volume reports it unavailable without a reason"
 		if len(dev.Inventory.Rejected) > 0 {
@@ -413,7 +428,7 @@ func whyMetadataUnusable(config wire.Config, devices []device.Device, facts Fact
 	// A whole disk is divided into LVs. It need not be blank if it already holds databases of this cluster. A blank disk
 	// that is reserved for a replacement fails here too, because a reserved disk gets no inventory.
 	if len(metadata.OSDs) == 0 {
-		if why, notFree := whyNotBlank(metadata); notFree {
+		if why, notFree := whyNotBlank(asNamed(metadata)); notFree {
 			return bad(why.Message)
 		}
 	}
@@ -441,14 +456,13 @@ func whyUnusableForDB(metadata device.Device, usedBy string) (why string, bad bo
 	large := metadata
 	large.Size = max(metadata.Size, device.MinSize)
 	if metadata.Inventory != nil {
-		large.Inventory = &device.Inventory{Rejected: ForDatabase(*metadata.Inventory)}
-		large.Inventory.Available = len(large.Inventory.Rejected) == 0
+		large.Inventory = new(ForDatabase(*metadata.Inventory))
 	}
 	reason, bad := whyNotBlank(large)
 	return reason.Message, bad
 }
 
-// ForDatabase returns the rejection reasons that also apply to a DB device.
-func ForDatabase(inv device.Inventory) []string {
-	return slices.DeleteFunc(slices.Clone(inv.Rejected), func(r string) bool { return r == device.InsufficientSpace })
+// ForDatabase returns the inventory without the reasons that do not apply to a DB device, which may be small and is always named.
+func ForDatabase(inv device.Inventory) device.Inventory {
+	return inv.Without(device.InsufficientSpace, device.HasUnknownData)
 }

@@ -321,7 +321,7 @@ func recheckDataDevices(ctx context.Context, node Node, paths []string, devices 
 		if err != nil {
 			return nil, fmt.Errorf("preparing %s: %w", path, err)
 		}
-		if !inventory.Available {
+		if !inventory.Without(device.HasUnknownData).Available { // the choice has judged such data
 			return nil, fmt.Errorf("preparing %s: it was free when it was chosen, and is rejected now: %s", path, strings.Join(inventory.Rejected, "; "))
 		}
 		blank = append(blank, devices[i])
@@ -332,7 +332,7 @@ func recheckDataDevices(ctx context.Context, node Node, paths []string, devices 
 // wasBlankMetadataDevice reports whether a metadata device was blank when it was chosen: a volume or a
 // partition, which becomes one database as it is, and a disk that has no databases yet.
 func wasBlankMetadataDevice(d device.Device) bool {
-	return choice.WrittenWhole(d) || (d.Inventory != nil && len(choice.ForDatabase(*d.Inventory)) == 0)
+	return choice.WrittenWhole(d) || (d.Inventory != nil && choice.ForDatabase(*d.Inventory).Available)
 }
 
 // recheckMetadataDevice rechecks a device before its first DB is created.
@@ -346,10 +346,9 @@ func recheckMetadataDevice(ctx context.Context, node Node, dev device.Device) er
 		return err
 	}
 
-	why := choice.ForDatabase(inventory)
-	rejectedWithoutReason := !inventory.Available && len(inventory.Rejected) == 0
-	if len(why) > 0 || rejectedWithoutReason {
-		return fmt.Errorf("%s was free when it was chosen, and is rejected now: %s", dev.Path, strings.Join(why, "; "))
+	inventory = choice.ForDatabase(inventory)
+	if !inventory.Available {
+		return fmt.Errorf("%s was free when it was chosen, and is rejected now: %s", dev.Path, strings.Join(inventory.Rejected, "; "))
 	}
 	return nil
 }

@@ -144,16 +144,15 @@ func (p Preparer) CheckBlank(ctx context.Context, dev device.Device) error {
 	}
 
 	// Some reasons that reject a host's disk are normal for a PVC. It is this pod's own volume, its driver may provide any
-	// type of device, and only the data volume has a minimum size.
-	reasons := slices.DeleteFunc(inventory.Rejected, func(reason string) bool {
-		smallMetadataVolume := reason == device.InsufficientSpace && dev.Name != p.dataVolume().PVC
-		// udev may mark any new SAN volume for multipath. A volume that multipath really uses has holders, and a volume that
-		// is in use through another path is rejected for that reason.
-		expectedOfPVC := reason == device.PodVolume || reason == device.WrongType || reason == device.MultipathPath
-		return expectedOfPVC || smallMetadataVolume
-	})
-	if len(reasons) > 0 {
-		return fmt.Errorf("PVC %s is not used: %s", dev.Name, strings.Join(reasons, "; "))
+	// type of device, and a new volume that the provider encrypts reads as random data. udev may also mark any new SAN volume
+	// for multipath. A volume that multipath really uses has holders, and a volume that is in use through another path is
+	// rejected for that reason.
+	inventory = inventory.Without(device.PodVolume, device.WrongType, device.HasUnknownData, device.MultipathPath)
+	if dev.Name != p.dataVolume().PVC {
+		inventory = inventory.Without(device.InsufficientSpace) // only the data volume has a minimum size
+	}
+	if len(inventory.Rejected) > 0 {
+		return fmt.Errorf("PVC %s is not used: %s", dev.Name, strings.Join(inventory.Rejected, "; "))
 	}
 	return nil
 }

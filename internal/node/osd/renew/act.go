@@ -139,7 +139,7 @@ func (j *job) testDisk(ctx context.Context, disk device.Device) error {
 	if err != nil {
 		return err
 	}
-	if !inventory.Available {
+	if !inventory.Without(device.HasUnknownData).Available { // the search for the new disk has judged such data
 		return refuse(wire.DiskInUse, "%s is not blank: %s", disk.Path, strings.Join(inventory.Rejected, "; "))
 	}
 

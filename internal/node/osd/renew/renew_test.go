@@ -614,3 +614,12 @@ func TestDBVolumeWithoutItsLink(t *testing.T) {
 		t.Errorf("the result is %+v, %v with %d new OSDs, want one new OSD", out.Replaced, err, w.made)
 	}
 }
+
+// A shredded or crypto-erased spare begins with random data.
+func TestNewDiskMayHaveRandomData(t *testing.T) {
+	w := newWorld(lvmWithDB)
+	w.rejects[newDev] = device.HasUnknownData
+	if out, err := Run(t.Context(), w, w, requestFor(lvmWithDB), now); err != nil {
+		t.Errorf("%s: %v, want the OSD to be created", out.Reason, err)
+	}
+}

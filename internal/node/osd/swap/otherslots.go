@@ -54,7 +54,8 @@ func (f *finder) mayPair(groups []*group, candidates []int) bool {
 		// A disk without a serial number or WWN is known only by its path and size. It would seem new after a mere change of
 		// its kernel name.
 		anonymous := disk.Serial == "" && disk.WWN == ""
-		if anonymous || !f.usable(disk) {
+		// Unlike usable, the inventory also objects to random data. Such a disk may be encrypted, and attached for another purpose.
+		if anonymous || !f.usable(disk) || !inventoryOf(disk).Available {
 			return false
 		}
 		if slices.ContainsFunc(groups, func(g *group) bool { return g.arrivalOf(disk) != arrivedAfter }) {

@@ -1,6 +1,7 @@
 package swap
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,10 +42,10 @@ func (f *finder) usable(d device.Device) bool { return f.obstacleOf(d) == obstac
 // without an inventory passes, because the scan asks again once it has inspected the candidates.
 func (f *finder) obstacleOf(disk device.Device) obstacle {
 	contents := contentsOf(disk)
-	var rejected []string
-	if disk.Inventory != nil {
-		rejected = disk.Inventory.Rejected
-	}
+
+	// Random data is no obstacle in a disk that the user has named or put into the old slot. mayPair deals with other disks.
+	inventory := inventoryOf(disk).Without(device.HasUnknownData)
+	rejected := inventory.Rejected
 
 	switch pv := wire.VolumeWithin(disk, f.all, f.volumes); {
 	case pv != "":
@@ -74,10 +75,15 @@ func (f *finder) obstacleOf(disk device.Device) obstacle {
 		// udev has no record of this data, so the watch does not see the wipe.
 		const remedy = "a wipe is noticed within ten minutes, or at once if you request a rescan"
 		return obstacle{problem: "is not blank: " + strings.Join(rejected, "; "), remedy: remedy, onlyOldData: true}
-	case disk.Inventory != nil && !disk.Inventory.Available:
+	case !inventory.Available:
 		return obstacle{problem: "is rejected by ceph-volume"}
 	}
 	return obstacle{}
+}
+
+// inventoryOf returns a disk's inventory. A disk that has not been inspected yet counts as available.
+func inventoryOf(d device.Device) device.Inventory {
+	return *cmp.Or(d.Inventory, &device.Inventory{Available: true})
 }
 
 // outlastsWipe reports whether a reason of the inventory is not known to be about a signature or a partition table.

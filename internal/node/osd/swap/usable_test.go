@@ -102,3 +102,20 @@ func TestMatchNeedsAMetadataDevice(t *testing.T) {
 		}
 	}
 }
+
+// A shredded or crypto-erased spare begins with random data, and so does an encrypted disk that is attached for another purpose.
+func TestRandomDataNeedsTheSlotOrAName(t *testing.T) {
+	for how, c := range map[string]struct {
+		pending wire.Pending
+		matches bool
+	}{
+		"in the slot":     {pendingOSD(5, 1), true},
+		"named":           {pendingOSD(5, 2, namedDisk(slotPath(1))), true},
+		"in another slot": {pendingOSD(5, 2), false},
+	} {
+		got := Find([]wire.Pending{c.pending}, []device.Device{disk(1, "NEW", rejected(device.HasUnknownData))})
+		if matched := len(got.Matches) > 0; matched != c.matches || (got.Questions[5] == "") != c.matches {
+			t.Errorf("%s: %+v, want a match: %t, and otherwise a question", how, got, c.matches)
+		}
+	}
+}
