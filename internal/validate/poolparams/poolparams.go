@@ -6,8 +6,10 @@
 package poolparams
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +30,7 @@ const (
 	name                 // name of a CRUSH rule or another pool
 	bytes                // bytes, with or without a unit
 	interval             // seconds
+	pgBound              // 0, or a power of two up to maxPGs
 )
 
 // parameter describes the values that Ceph accepts for a key.
@@ -45,13 +48,11 @@ const maxPGs = 65536
 // documentation, "Pools", "Setting Pool Values").
 func parameterFor(key string) (parameter, bool) {
 	switch key {
-	case "pg_num", "pgp_num", "pg_num_min", "pg_num_max":
-		// 0 resets pg_num_min and pg_num_max.
-		lo := 1.0
-		if strings.HasPrefix(key, "pg_num_") {
-			lo = 0
-		}
-		return parameter{kind: integer, lo: lo, hi: maxPGs}, true
+	case "pg_num", "pgp_num":
+		return parameter{kind: integer, lo: 1, hi: maxPGs}, true
+	case "pg_num_min", "pg_num_max":
+		// 0 resets a bound. The mons accept any number, but the autoscaler of Ceph 20.2.5 crashes unless it is a power of two.
+		return parameter{kind: pgBound}, true
 	case "size":
 		return parameter{kind: integer, lo: 1, hi: 10}, true
 	case "min_size":
@@ -185,6 +186,12 @@ func (p parameter) check(value string) (problem, hint string) {
 	case integer:
 		_, problem = validate.Int(value, int64(p.lo), int64(p.hi))
 		return problem, fmt.Sprintf("use a whole number from %d to %d", int64(p.lo), int64(p.hi))
+	case pgBound:
+		n, problem := validate.Int(value, 0, maxPGs)
+		if bits.OnesCount64(uint64(n)) > 1 { //nolint:gosec // only the bits matter
+			problem = cmp.Or(problem, value+" is not a power of two")
+		}
+		return problem, "use a power of two such as 32, or 0 for no bound"
 	case float:
 		_, problem = validate.Float(value, p.lo, p.hi)
 		return problem, "use a number, for example 0.5"

@@ -53,6 +53,7 @@ func TestCheck(t *testing.T) {
 			parameters: map[string]string{"pg_num_min": "64", "pg_num_max": "32"},
 			want:       []string{"pg_num_min"}, problemText: "above pg_num_max",
 		},
+		{title: "a bound that is no power of two", parameters: map[string]string{"pg_num_max": "100"}, want: []string{"pg_num_max"}, problemText: "power of two"},
 		{title: "equal bounds", parameters: map[string]string{"pg_num_min": "32", "pg_num_max": "32"}},
 		{
 			title:      "a flag that is neither true nor false",
