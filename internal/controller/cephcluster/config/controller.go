@@ -247,7 +247,9 @@ func (c *Controller) readOSDState(ctx context.Context, cl *cephv1.CephCluster, c
 		return fmt.Errorf("reading the OSD map: %w", err)
 	}
 	observed.HasOSDMap = true
-	observed.Desired = merge(observed.Desired, pgTargetDefault(cl, observed.OSDMap))
+
+	served := pods.ServedVersion(cl, observed.Cluster.CephVersion)
+	observed.Desired = merge(observed.Desired, pgTargetDefault(served, observed.OSDMap))
 
 	observed.PendingRoot, err = pendingRoot(ctx, cl, ceph.Recently(commander), len(observed.OSDMap.Pools))
 	if err != nil {

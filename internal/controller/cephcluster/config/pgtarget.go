@@ -3,7 +3,6 @@ package config
 import (
 	"strconv"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
@@ -18,11 +17,10 @@ const roomToGrow = 128 * 3
 //
 // Since 20.2.5 the autoscaler changes no pool while all pools together would exceed that target. With many pools on few OSDs,
 // their minimums alone do. The target is raised only as far as needed, because a higher one splits the PGs of full pools.
-func pgTargetDefault(cl *cephv1.CephCluster, osdMap cephosd.Map) map[options.Option]options.Value {
-	if cl.Status.CephVersion == nil || len(osdMap.OSDs) == 0 {
+func pgTargetDefault(version release.Version, osdMap cephosd.Map) map[options.Option]options.Value {
+	if !version.Has(release.StrictPGTarget) || len(osdMap.OSDs) == 0 {
 		return nil
 	}
-	version, _ := release.ParseLabel(cl.Status.CephVersion.Version) // an unknown version has no feature
 
 	// A pool counts with no more than the usual minimum. Otherwise each growth would raise the target, and so cause the next.
 	replicas := roomToGrow
@@ -31,7 +29,7 @@ func pgTargetDefault(cl *cephv1.CephCluster, osdMap cephosd.Map) map[options.Opt
 	}
 	target := min(replicas/len(osdMap.OSDs), pool.MaxPGsPerOSD)
 
-	if !version.Has(release.StrictPGTarget) || target <= version.TargetPGsPerOSD() {
+	if target <= version.TargetPGsPerOSD() {
 		return nil
 	}
 	return map[options.Option]options.Value{{Who: "global", Name: "mon_target_pg_per_osd"}: options.Default(strconv.Itoa(target))}

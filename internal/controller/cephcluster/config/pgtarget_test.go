@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/release"
 )
 
 func TestPGTargetLeavesRoomToGrow(t *testing.T) {
@@ -34,14 +34,16 @@ func TestPGTargetLeavesRoomToGrow(t *testing.T) {
 		{"21.2.0-0", 5, onMoreOSDs, ""},
 	} {
 		t.Run(fmt.Sprintf("%s on %d OSDs with %v", c.version, c.osds, c.pgs), func(t *testing.T) {
-			cl := &cephv1.CephCluster{}
-			cl.Status.CephVersion = &cephv1.ClusterVersion{Version: c.version}
+			version, err := release.ParseLabel(c.version)
+			if err != nil {
+				t.Fatal(err)
+			}
 			osdMap := cephosd.Map{OSDs: make([]cephosd.OSD, c.osds)}
 			for _, count := range c.pgs {
 				osdMap.Pools = append(osdMap.Pools, cephosd.Pool{PGNum: count, Size: 3})
 			}
 
-			got := pgTargetDefault(cl, osdMap)[options.Option{Who: "global", Name: "mon_target_pg_per_osd"}]
+			got := pgTargetDefault(version, osdMap)[options.Option{Who: "global", Name: "mon_target_pg_per_osd"}]
 			if got.Text.Reveal() != c.want || got.Default != (c.want != "") {
 				t.Errorf("target = %q (a default: %t), want the default %q", got.Text.Reveal(), got.Default, c.want)
 			}
