@@ -29,6 +29,8 @@ const (
 	MirrorDirectoryList Feature = "mirror-directory-list"
 	// StrictPGTarget means that the autoscaler changes no pool while all pools together would exceed mon_target_pg_per_osd.
 	StrictPGTarget Feature = "strict-pg-target"
+	// OverlappingRoots means that the autoscaler no longer skips pools whose CRUSH roots share OSDs.
+	OverlappingRoots Feature = "overlapping-roots"
 	// UnsafeElasticSharedBlobs is the bug for which new OSDs need bluestore_elastic_shared_blobs=false.
 	UnsafeElasticSharedBlobs Feature = "unsafe-elastic-shared-blobs"
 )
@@ -62,6 +64,8 @@ func supportedSpans(f Feature) []span {
 		return []span{{first: V(18, 2, 5), end: V(19, 0, 0)}, {first: V(19, 2, 4)}}
 	case StrictPGTarget: // release notes of 20.2.5, pull request 70730
 		return []span{{first: V(20, 2, 5)}}
+	case OverlappingRoots: // release notes of 20.2.5 and 21.2.1
+		return []span{{first: V(20, 2, 5), end: V(21, 0, 0)}, {first: V(21, 2, 1)}}
 	case UnsafeElasticSharedBlobs: // tracker 70390
 		return []span{{first: V(19, 0, 0), end: V(19, 2, 4)}}
 	}

@@ -3,6 +3,7 @@ package pools
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
@@ -263,5 +265,24 @@ func TestPoolWithoutRoomIsCreatedAndGetsItsPGsLater(t *testing.T) {
 	fake.SetOption("global", "mon_max_pg_per_osd", "300")
 	if got := applyAndAutoscale(t, fake, desired)["p"].PGNum; got != 16 || warning() != "" {
 		t.Errorf("with room, the pool has %d PGs and the warning %q, want 16 and none", got, warning())
+	}
+}
+
+func TestOverlappingRootsBlockOnlyOlderAutoscalers(t *testing.T) {
+	fake := cephtest.Healthy(t, 3, 1)
+	onHDDs := replicatedWith("hdd", nil)
+	onHDDs.Spec.DeviceClass = "hdd"
+	applyAndAutoscale(t, fake, onHDDs, replicatedWith("anywhere", nil))
+	state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, onHDDs)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for version, want := range map[release.Version]bool{release.V(20, 2, 4): true, release.V(20, 2, 5): false} {
+		state.MgrVersion = version
+		blocked := slices.ContainsFunc(state.Plan(onHDDs).Conditions, func(c kit.Condition) bool { return c.Reason == "OverlappingRoots" })
+		if blocked != want {
+			t.Errorf("on Ceph %s, the autoscaler is reported as blocked: %t, want %t", version, blocked, want)
+		}
 	}
 }

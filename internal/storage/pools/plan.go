@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/release"
 )
 
 // Reasons of events and waits.
@@ -74,7 +75,7 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 	}
 
 	autoscalerBlocked := advisory(names.ConditionAutoscalerBlocked, ReasonTooManyPGs, onePGWarnings)
-	if autoscalerBlocked.Status == "" {
+	if autoscalerBlocked.Status == "" && !s.MgrVersion.Has(release.OverlappingRoots) {
 		autoscalerBlocked = advisory(names.ConditionAutoscalerBlocked, "OverlappingRoots", overlapWarnings)
 	}
 

@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/record"
+	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/validate/poolparams"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
@@ -87,6 +88,8 @@ type State struct {
 	Root string
 	// Stretch is true if the spec asks for stretch mode or Ceph is in it.
 	Stretch bool
+	// MgrVersion selects the warnings about the autoscaler. Observe leaves it to a caller that plans.
+	MgrVersion release.Version
 }
 
 // ObserveLayout is Observe without Usage and UnknownParameters, and so needs no mgr.
