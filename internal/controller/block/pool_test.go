@@ -169,7 +169,7 @@ func TestRejectedParameterIsNamedAndOthersApply(t *testing.T) {
 	reconcilePool(t, f, scenario{
 		before: acts{setSpec(p, size3+", parameters: {pg_num_min: '64', target_size_ratio: '1'}")},
 		after: acts{
-			childtest.Expect(p, "Ready", kit.ReasonFailed, "spec.parameters.pg_num_min", "specified pg_num_min 64 > pg_num 16"),
+			childtest.Expect(p, "Ready", kit.ReasonFailed, "spec.parameters.pg_num_min", "specified pg_num_min 64 > pg_num 32"),
 			poolHas("p", "target_size_ratio=1"),
 		},
 	})

@@ -270,17 +270,17 @@ func TestPoolWithoutRoomIsCreatedAndGetsItsPGsLater(t *testing.T) {
 
 func TestOverlappingRootsBlockOnlyOlderAutoscalers(t *testing.T) {
 	fake := cephtest.Healthy(t, 3, 1)
-	onHDDs := replicatedWith("hdd", nil)
-	onHDDs.Spec.DeviceClass = "hdd"
-	applyAndAutoscale(t, fake, onHDDs, replicatedWith("anywhere", nil))
-	state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, onHDDs)
+	onSSDs := replicatedWith("ssd", nil)
+	onSSDs.Spec.DeviceClass = "ssd"
+	applyAndAutoscale(t, fake, onSSDs, replicatedWith("anywhere", nil))
+	state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, onSSDs)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	for version, want := range map[release.Version]bool{release.V(20, 2, 4): true, release.V(20, 2, 5): false} {
 		state.MgrVersion = version
-		blocked := slices.ContainsFunc(state.Plan(onHDDs).Conditions, func(c kit.Condition) bool { return c.Reason == "OverlappingRoots" })
+		blocked := slices.ContainsFunc(state.Plan(onSSDs).Conditions, func(c kit.Condition) bool { return c.Reason == "OverlappingRoots" })
 		if blocked != want {
 			t.Errorf("on Ceph %s, the autoscaler is reported as blocked: %t, want %t", version, blocked, want)
 		}

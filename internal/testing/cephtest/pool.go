@@ -518,6 +518,7 @@ func (c *Cluster) AddRBDPools(names ...string) {
 	defer c.mu.Unlock()
 	for _, name := range names {
 		p := c.newPool(name, 1, 3, "replicated_rule")
+		p.options["pg_num_min"] = 1.0
 		p.apps["rbd"], p.flags["selfmanaged_snaps"] = map[string]string{}, true
 	}
 	c.syncPGs()
