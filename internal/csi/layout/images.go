@@ -20,15 +20,15 @@ const (
 // Images is a set of container images by key.
 type Images map[string]string
 
-// BuiltInImages are used for keys that no image set names: the versions that
-// Rook 1.21 ships with.
+// BuiltInImages are used for keys that no image set names. The lab builds
+// its sidecars in these versions: run hack/pin-sidecars after changing one.
 func BuiltInImages() Images {
 	return Images{
 		ImagePlugin:           "quay.io/cephcsi/cephcsi:v3.18.1",
-		ImageProvisioner:      "registry.k8s.io/sig-storage/csi-provisioner:v6.3.0",
-		ImageAttacher:         "registry.k8s.io/sig-storage/csi-attacher:v4.13.0",
-		ImageResizer:          "registry.k8s.io/sig-storage/csi-resizer:v2.2.1",
-		ImageSnapshotter:      "registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0",
+		ImageProvisioner:      "registry.k8s.io/sig-storage/csi-provisioner:v6.4.1",
+		ImageAttacher:         "registry.k8s.io/sig-storage/csi-attacher:v4.13.1",
+		ImageResizer:          "registry.k8s.io/sig-storage/csi-resizer:v2.3.1",
+		ImageSnapshotter:      "registry.k8s.io/sig-storage/csi-snapshotter:v8.7.1",
 		ImageRegistrar:        "registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.18.0",
 		ImageSnapshotMetadata: "registry.k8s.io/sig-storage/csi-snapshot-metadata:v1.0.0",
 		ImageAddons:           "quay.io/csiaddons/k8s-sidecar:v0.15.1",

@@ -287,7 +287,7 @@ spec:
         - --feature-gates=Topology=false
         - --extra-create-metadata=true
         - --kube-api-qps=50
-        image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
+        image: registry.k8s.io/sig-storage/csi-provisioner:v6.4.1
         imagePullPolicy: Always
         name: csi-provisioner
         resources: {}
@@ -305,7 +305,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=30s
         - --handle-volume-inuse-error=false
-        image: registry.k8s.io/sig-storage/csi-resizer:v2.2.1
+        image: registry.k8s.io/sig-storage/csi-resizer:v2.3.1
         imagePullPolicy: Always
         name: csi-resizer
         resources: {}
@@ -322,7 +322,7 @@ spec:
         - --v=0
         - --csi-address=unix:///csi/csi.sock
         - --timeout=30s
-        image: registry.k8s.io/sig-storage/csi-attacher:v4.13.0
+        image: registry.k8s.io/sig-storage/csi-attacher:v4.13.1
         imagePullPolicy: Always
         name: csi-attacher
         resources: {}
@@ -340,7 +340,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=30s
         - --extra-create-metadata=true
-        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0
+        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.7.1
         imagePullPolicy: Always
         name: csi-snapshotter
         resources: {}

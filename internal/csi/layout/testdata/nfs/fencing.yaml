@@ -237,7 +237,7 @@ spec:
         - --default-fstype=ext4
         - --prevent-volume-mode-conversion=true
         - --feature-gates=Topology=false
-        image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
+        image: registry.k8s.io/sig-storage/csi-provisioner:v6.4.1
         imagePullPolicy: IfNotPresent
         name: csi-provisioner
         resources: {}
@@ -255,7 +255,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --handle-volume-inuse-error=false
-        image: registry.k8s.io/sig-storage/csi-resizer:v2.2.1
+        image: registry.k8s.io/sig-storage/csi-resizer:v2.3.1
         imagePullPolicy: IfNotPresent
         name: csi-resizer
         resources: {}
@@ -272,7 +272,7 @@ spec:
         - --v=0
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
-        image: registry.k8s.io/sig-storage/csi-attacher:v4.13.0
+        image: registry.k8s.io/sig-storage/csi-attacher:v4.13.1
         imagePullPolicy: IfNotPresent
         name: csi-attacher
         resources: {}
@@ -289,7 +289,7 @@ spec:
         - --v=0
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
-        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0
+        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.7.1
         imagePullPolicy: IfNotPresent
         name: csi-snapshotter
         resources: {}

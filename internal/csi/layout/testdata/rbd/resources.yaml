@@ -570,7 +570,7 @@ spec:
         - --prevent-volume-mode-conversion=true
         - --feature-gates=Topology=false
         - --extra-create-metadata=true
-        image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
+        image: registry.k8s.io/sig-storage/csi-provisioner:v6.4.1
         imagePullPolicy: IfNotPresent
         name: csi-provisioner
         resources:
@@ -592,7 +592,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --handle-volume-inuse-error=false
-        image: registry.k8s.io/sig-storage/csi-resizer:v2.2.1
+        image: registry.k8s.io/sig-storage/csi-resizer:v2.3.1
         imagePullPolicy: IfNotPresent
         name: csi-resizer
         resources:
@@ -614,7 +614,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --default-fstype=ext4
-        image: registry.k8s.io/sig-storage/csi-attacher:v4.13.0
+        image: registry.k8s.io/sig-storage/csi-attacher:v4.13.1
         imagePullPolicy: IfNotPresent
         name: csi-attacher
         resources:
@@ -636,7 +636,7 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --extra-create-metadata=true
-        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0
+        image: registry.k8s.io/sig-storage/csi-snapshotter:v8.7.1
         imagePullPolicy: IfNotPresent
         name: csi-snapshotter
         resources:
