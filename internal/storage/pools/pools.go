@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/record"
+	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/validate/poolparams"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
@@ -35,6 +36,8 @@ type Desired struct {
 	// FixedApplication makes Application the tag even if Spec names another. unhandled.OfChild reports the ignored field.
 	FixedApplication bool
 	Spec             cephv1.PoolSpec
+	// DefaultMinPGs is the pg_num_min that Ceph gives the pool once it is in use, or 0 for an ordinary pool.
+	DefaultMinPGs int
 
 	// ignored holds the invalid parameters that Plan has taken out of Spec, each with its problem. They keep their values in Ceph.
 	ignored map[string]string
@@ -71,7 +74,7 @@ func (d Desired) number(key string) int {
 // State is the observed state of a cluster's pools. It is shared between reconciles and must not
 // be modified.
 type State struct {
-	// Map comes from the OSD map. It gives State the fields Pools, Profiles, RuleUsers, StretchMode and Release.
+	// Map comes from the OSD map. It gives State the fields Pools, Profiles, RuleUsers, StretchMode, NoAutoscale and Release.
 	pool.Map
 	Crush crush.Map
 	Usage []status.PoolDF
@@ -85,6 +88,8 @@ type State struct {
 	Root string
 	// Stretch is true if the spec asks for stretch mode or Ceph is in it.
 	Stretch bool
+	// MgrVersion selects the warnings about the autoscaler. Observe leaves it to a caller that plans.
+	MgrVersion release.Version
 }
 
 // ObserveLayout is Observe without Usage and UnknownParameters, and so needs no mgr.
