@@ -7,9 +7,6 @@ import (
 	"path/filepath"
 )
 
-// refusingNVMe stands in for nvme-cli.
-const refusingNVMe = "#!/bin/sh\necho 'Castellan does not format NVMe drives; the OSD is created without that step' >&2\nexit 1\n"
-
 // DisableNVMeFormat keeps every ceph-volume that this process starts from formatting an NVMe drive. It changes the
 // environment of the process.
 //
@@ -23,7 +20,7 @@ func DisableNVMeFormat() error {
 	}
 
 	return errors.Join(
-		os.WriteFile(filepath.Join(dir, "nvme"), []byte(refusingNVMe), 0o700), //nolint:gosec // it is a program
+		os.Symlink("/usr/bin/false", filepath.Join(dir, "nvme")),
 		os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH")),
 		// With this variable, ceph-volume would look for the host's program instead of searching PATH.
 		os.Unsetenv("I_AM_IN_A_CONTAINER"),
