@@ -76,7 +76,8 @@ func (m goModule) build(ctx context.Context, j *job) error {
 	out += "/" + m.output
 	n := 0
 	err := command.Run(ctx, command.Cmd{
-		Args: m.args("build", "-v", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", out),
+		// With the Makefile's BUILD_FLAGS, Go reuses the libraries that it has compiled for the operator.
+		Args: m.args("build", "-v", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-ldflags", "-s -w", "-o", out),
 		Dir:  m.dir, Env: m.env(), Log: j.log,
 		Line: func(s string) {
 			n++
