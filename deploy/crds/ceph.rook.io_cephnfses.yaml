@@ -75,8 +75,8 @@ spec:
                       type: string
                     clients:
                       description: |-
-                        Clients restricts the export to the listed clients; the first matching entry applies. When
-                        empty, every client that reaches a server may mount it.
+                        Clients restricts the export to the listed clients; the first matching entry applies. It is
+                        required unless the export accepts only Kerberos, or is already served to every client.
                       items:
                         description: NFSExportClients is a group of clients that may
                           use an export.
@@ -90,7 +90,8 @@ spec:
                             type: string
                           addresses:
                             description: Addresses are IP addresses or CIDR networks,
-                              as the server sees them.
+                              as the server sees them. 0.0.0.0/0 stands for every
+                              client, also over IPv6.
                             items:
                               type: string
                             maxItems: 256
@@ -126,8 +127,8 @@ spec:
                       type: string
                     sectype:
                       description: |-
-                        SecType lists the accepted security flavors; sys when empty. The krb5 flavors need
-                        spec.security.kerberos.
+                        SecType lists the accepted security flavors. The krb5 flavors need spec.security.kerberos.
+                        Default: krb5p with Kerberos, and otherwise sys. An export that is already served with sys keeps that.
                       items:
                         enum:
                         - none

@@ -41,7 +41,7 @@ spec:
   #     clients:
   #       - addresses: [10.0.0.0/8]
   # Users from a directory and Kerberos authentication; omit to trust the user
-  # ids that clients send. Only exports with a sectype such as [krb5p] need a ticket.
+  # ids that clients send. New exports then need a ticket, unless their sectype has sys.
   # security:
   #   kerberos:
   #     domainName: example.com       # the realm in lower case

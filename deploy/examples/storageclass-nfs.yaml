@@ -13,8 +13,9 @@ parameters:
   server: rook-ceph-nfs-my-nfs-a
   fsName: myfs
   pool: myfs-replicated
-  # The networks that may mount the exports. Without this, everyone who reaches the server may.
-  # clients: 10.0.0.0/24
+  # EDIT THIS: the networks of your nodes and of any other clients, separated by commas. No volume mounts until you do.
+  # Without the line, every pod could mount every volume.
+  clients: 192.0.2.0/24
   # The driver uses the Secrets of CephFS, which the operator creates.
   csi.storage.k8s.io/provisioner-secret-name: rook-csi-cephfs-provisioner
   csi.storage.k8s.io/provisioner-secret-namespace: rook-ceph

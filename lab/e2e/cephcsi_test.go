@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -377,7 +378,10 @@ func (r realDriver) undelete(t *testing.T) {
 
 // mountNFS follows "Volumes through NFS" in docs/guides/nfs.md.
 func (r realDriver) mountNFS(t *testing.T) {
-	noError(t, r.ceph.ApplyExamples(t.Context(), "nfs.yaml", "storageclass-nfs.yaml"))
+	noError(t, r.ceph.ApplyExamples(t.Context(), "nfs.yaml"))
+	class, err := os.ReadFile(filepath.Join(r.ceph.Deploy, "examples", "storageclass-nfs.yaml"))
+	noError(t, err)
+	r.lab.Apply(t, strings.Replace(string(class), "192.0.2.0/24", "10.0.0.0/8,172.16.0.0/12", 1)) // the lab's nodes and pods
 	r.installDrivers(t, "drivers: {nfs: {enabled: true}}")
 	noError(t, r.ceph.WaitReady(stepContext(t), "cephnfses.ceph.rook.io", "my-nfs"))
 	r.awaitDrivers(t, "nfs")

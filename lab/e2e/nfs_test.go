@@ -74,7 +74,7 @@ func (n testNFS) client(t testing.TB, address, script string) (out string) {
 }
 
 func (n testNFS) exports(settings string) string {
-	return fmt.Sprintf(`{"exports":[{"pseudoPath":"/shared","filesystemName":%q,"path":"/"%s}]}`, n.name, settings)
+	return fmt.Sprintf(`{"exports":[{"pseudoPath":"/shared","filesystemName":%q,"path":"/","clients":[{"addresses":["0.0.0.0/0"]}]%s}]}`, n.name, settings)
 }
 
 // TestNFS writes with libnfs before and after the server is killed, and reads the data through a second

@@ -164,7 +164,7 @@ func (g *gitChange) runRow(row gitRow) {
 func inUse(t *testing.T) gitOps {
 	g := newGitOps(t)
 	g.patch(g.resource("CephFilesystem", "myfs"), "spec: {dataPools: ["+firstDataPool+", {name: cold, replicated: {size: 3}}]}")
-	g.patch(g.resource("CephNFS", "my"), "spec: {exports: [{pseudoPath: /share, filesystemName: myfs, path: /}]}")
+	g.patch(g.resource("CephNFS", "my"), "spec: {exports: [{pseudoPath: /share, filesystemName: myfs, path: /, clients: [{addresses: [10.0.0.0/8]}]}]}")
 	g.patch(g.resource("CephObjectStore", "my-store"), "spec: {allowUsersInNamespaces: [other]}")
 	g.create("{apiVersion: ceph.rook.io/v1, kind: CephObjectStoreUser, metadata: {namespace: other, name: guest}, spec: {store: my-store, clusterNamespace: rook-ceph}}")
 	g.add("ceph.rook.io/v1", "CephObjectStoreUser", "member", "store: my-store, accountRef: {name: team}")

@@ -89,14 +89,14 @@ type NFSExport struct {
 	// +kubebuilder:validation:Enum=none;root;all
 	Squash string `json:"squash,omitempty"`
 
-	// Clients restricts the export to the listed clients; the first matching entry applies. When
-	// empty, every client that reaches a server may mount it.
+	// Clients restricts the export to the listed clients; the first matching entry applies. It is
+	// required unless the export accepts only Kerberos, or is already served to every client.
 	// +optional
 	// +kubebuilder:validation:MaxItems=64
 	Clients []NFSExportClients `json:"clients,omitempty"`
 
-	// SecType lists the accepted security flavors; sys when empty. The krb5 flavors need
-	// spec.security.kerberos.
+	// SecType lists the accepted security flavors. The krb5 flavors need spec.security.kerberos.
+	// Default: krb5p with Kerberos, and otherwise sys. An export that is already served with sys keeps that.
 	// +optional
 	// +kubebuilder:validation:MaxItems=5
 	// +kubebuilder:validation:items:Enum=none;sys;krb5;krb5i;krb5p
@@ -105,7 +105,7 @@ type NFSExport struct {
 
 // NFSExportClients is a group of clients that may use an export.
 type NFSExportClients struct {
-	// Addresses are IP addresses or CIDR networks, as the server sees them.
+	// Addresses are IP addresses or CIDR networks, as the server sees them. 0.0.0.0/0 stands for every client, also over IPv6.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=256
 	Addresses []string `json:"addresses"`

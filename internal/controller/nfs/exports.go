@@ -85,11 +85,22 @@ func observeExports(ctx context.Context, observed *state, cluster access.Cluster
 
 // observeMountedExports reads the volumes of the servers if an export has left the spec, because one of them may still mount it.
 func (c *controller) observeMountedExports(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
-	desired, invalid := Exports(observed.NFS)
+	desired, invalid := observed.desiredExports()
 	if invalid == nil && len(observed.droppedExports(desired)) > 0 {
 		observed.volumes, err = child.Consumers(c.reader, cluster).Find(ctx, observed.places()...)
 	}
 	return err
+}
+
+// desiredExports returns the exports of the spec, or a terminal error.
+func (s *state) desiredExports() ([]ganesha.Export, error) {
+	served := map[string]ganesha.Export{}
+	for _, export := range s.existing {
+		if s.owns(export) {
+			served[export.Pseudo] = export
+		}
+	}
+	return Exports(s.NFS, served)
 }
 
 // droppedExports returns the exports that came from the spec and are no longer desired.
@@ -108,7 +119,7 @@ func (s *state) planExports(cluster access.Cluster) kit.Plan {
 		return kit.Plan{Do: modules.Do} // `ceph nfs export` and the CSI driver need the module too
 	}
 
-	desired, err := Exports(s.NFS)
+	desired, err := s.desiredExports()
 	if err != nil {
 		return child.Invalid(err)
 	}
@@ -214,6 +225,12 @@ func (s *state) planExport(field string, desired ganesha.Export, mgrChecksPath b
 	other, overlaps := s.findExport(desired.Overlaps)
 	if !exists && overlaps {
 		return child.Conflict(field+".pseudoPath", "export %s exists and is not declared in the spec", other.Pseudo)
+	}
+
+	// This is refused here and not in Exports, so that it does not hold up the other exports.
+	if desired.Access == noAccess && len(desired.Clients) == 0 {
+		return child.Invalid(kit.Terminal(field+".clients", "is required without Kerberos, because every pod could otherwise use export %s as any user; "+
+			"list the clients' networks, or allow everyone with clients: [{addresses: [%s]}]", desired.Pseudo, everyone))
 	}
 
 	filesystem := s.fsmap.Find(desired.FSAL.Filesystem)

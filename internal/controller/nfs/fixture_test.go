@@ -51,12 +51,14 @@ func myNFS(edits ...func(*nfs)) *nfs {
 
 func active(count int) func(*nfs) { return func(n *nfs) { n.Spec.Server.Active = count } }
 
-// exporting replaces spec.exports with one export of the root of myfs for each pseudo path.
+// exporting replaces spec.exports with one export of the root of myfs for each pseudo path, which everyone may use.
 func exporting(pseudoPaths ...string) func(*nfs) {
 	return func(n *nfs) {
 		n.Spec.Exports = nil
 		for _, pseudo := range pseudoPaths {
-			n.Spec.Exports = append(n.Spec.Exports, cephv1.NFSExport{PseudoPath: pseudo, FilesystemName: "myfs", Path: "/"})
+			n.Spec.Exports = append(n.Spec.Exports, cephv1.NFSExport{
+				PseudoPath: pseudo, FilesystemName: "myfs", Path: "/", Clients: []cephv1.NFSExportClients{{Addresses: []string{everyone}}},
+			})
 		}
 	}
 }

@@ -78,36 +78,18 @@ func checkSecurity(nfs *cephv1.CephNFS) error {
 // ExportField returns the path of an entry of spec.exports.
 func ExportField(i int) string { return fmt.Sprintf("spec.exports[%d]", i) }
 
-// Exports converts spec.exports, leaving the IDs unset. It returns a terminal error for the first
-// invalid field.
-func Exports(nfs *cephv1.CephNFS) ([]ganesha.Export, error) {
+// everyone is the address in spec.exports[].clients that stands for all clients.
+const everyone = "0.0.0.0/0"
+
+// noAccess is the access type of an export for the clients that it does not list.
+const noAccess = "none"
+
+// Exports converts spec.exports, leaving the IDs unset. served are the exports that came from the spec and exist, by pseudo path.
+// It returns a terminal error for the first invalid field.
+func Exports(nfs *cephv1.CephNFS, served map[string]ganesha.Export) ([]ganesha.Export, error) {
 	var all []ganesha.Export
 	for i, entry := range nfs.Spec.Exports {
-		export := ganesha.Export{
-			Cluster:   ganesha.Cluster(nfs.RADOSNamespace()),
-			Pseudo:    path.Clean(entry.PseudoPath),
-			Path:      path.Clean(entry.Path),
-			Access:    cmp.Or(entry.Access, "RW"),
-			Squash:    cmp.Or(entry.Squash, "none"),
-			SecType:   entry.SecType,
-			Protocols: []int{4},
-			FSAL:      ganesha.FSAL{Name: "CEPH", Filesystem: entry.FilesystemName},
-			Clients:   []ganesha.Clients{},
-		}
-		for _, clients := range entry.Clients {
-			export.Clients = append(export.Clients, ganesha.Clients{
-				Addresses: clients.Addresses,
-				Access:    cmp.Or(clients.Access, export.Access),
-				Squash:    cmp.Or(clients.Squash, export.Squash),
-			})
-		}
-		if len(export.Clients) > 0 {
-			export.Access = "none" // only the listed clients have access
-		}
-		if len(export.SecType) == 0 {
-			export.SecType = []string{"sys"}
-		}
-
+		export := convertExport(nfs, entry, served[path.Clean(entry.PseudoPath)])
 		if err := checkExport(nfs, ExportField(i), export); err != nil {
 			return nil, err
 		}
@@ -119,13 +101,66 @@ func Exports(nfs *cephv1.CephNFS) ([]ganesha.Export, error) {
 	return all, nil
 }
 
+// convertExport converts an entry of spec.exports. served is the entry's export as it is served now, or zero.
+// An omitted field never opens an export, but an export that is already open stays so, because clients have it mounted.
+func convertExport(nfs *cephv1.CephNFS, entry cephv1.NFSExport, served ganesha.Export) ganesha.Export {
+	export := ganesha.Export{
+		Cluster:   ganesha.Cluster(nfs.RADOSNamespace()),
+		Pseudo:    path.Clean(entry.PseudoPath),
+		Path:      path.Clean(entry.Path),
+		Access:    cmp.Or(entry.Access, "RW"),
+		Squash:    cmp.Or(entry.Squash, "none"),
+		SecType:   entry.SecType,
+		Protocols: []int{4},
+		FSAL:      ganesha.FSAL{Name: "CEPH", Filesystem: entry.FilesystemName},
+		Clients:   []ganesha.Clients{},
+	}
+	if len(export.SecType) == 0 {
+		export.SecType = []string{"sys"}
+		if security(nfs).Kerberos != nil && !slices.Equal(served.SecType, export.SecType) {
+			export.SecType = []string{"krb5p"}
+		}
+	}
+
+	alreadyOpen := trustsClients(served) && len(served.Clients) == 0
+	needsClients := trustsClients(export) && !alreadyOpen
+	if len(entry.Clients) == 0 && !needsClients {
+		return export
+	}
+
+	for _, listed := range entry.Clients {
+		clients := ganesha.Clients{
+			Addresses: listed.Addresses,
+			Access:    cmp.Or(listed.Access, export.Access),
+			Squash:    cmp.Or(listed.Squash, export.Squash),
+		}
+		// Ganesha cannot parse the prefix length 0, so everyone gets access through the export's own settings.
+		// The first match applies, which leaves no client for later entries.
+		if slices.Contains(clients.Addresses, everyone) {
+			export.Access = clients.Access
+			export.Squash = clients.Squash
+			return export
+		}
+		export.Clients = append(export.Clients, clients)
+	}
+	export.Access = noAccess
+	return export
+}
+
+// trustsClients reports whether an export accepts clients without a Kerberos ticket.
+func trustsClients(export ganesha.Export) bool {
+	return slices.ContainsFunc(export.SecType, func(flavor string) bool { return !isKerberos(flavor) })
+}
+
+func isKerberos(flavor string) bool { return strings.HasPrefix(flavor, "krb5") }
+
 func checkExport(nfs *cephv1.CephNFS, field string, export ganesha.Export) error {
 	switch {
 	case !path.IsAbs(export.Pseudo) || export.Pseudo == "/" || !refusal.IsGaneshaText(export.Pseudo):
 		return kit.Terminal(field+".pseudoPath", "must be an absolute path other than /, and "+refusal.GaneshaRule)
 	case !path.IsAbs(export.Path) || !refusal.IsGaneshaText(export.Path):
 		return kit.Terminal(field+".path", "must be an absolute path, and "+refusal.GaneshaRule)
-	case security(nfs).Kerberos == nil && slices.ContainsFunc(export.SecType, func(s string) bool { return strings.HasPrefix(s, "krb5") }):
+	case security(nfs).Kerberos == nil && slices.ContainsFunc(export.SecType, isKerberos):
 		return kit.Terminal(field+".sectype", "needs spec.security.kerberos")
 	}
 

@@ -267,7 +267,7 @@ var driverFailures = []failure{
 			"with secTypes, give the node a Kerberos keytab"),
 	when(`mount\.nfs4?: .*No such file or directory`,
 		"the server does not have the export",
-		"check that the parameter server leads to the CephNFS of nfsCluster; if so, restart that server's pod, which reads the exports again"),
+		"check that clients has the node, and that server leads to the CephNFS of nfsCluster; if so, restart that server's pod, which reads the exports again"),
 	when(`mount\.nfs4?: .*(Protocol not supported|not supported|incorrect mount option)`,
 		"the server or the node refuses the NFS version or a mount option",
 		"use nfsvers=4.1 or later in spec.mountOptions: kubectl edit pv {pv}"),
