@@ -93,8 +93,8 @@ spec:
                 type: string
               hostNetwork:
                 description: |-
-                  HostNetwork runs the gateways on the host network. When unset, the setting of the
-                  CephCluster applies.
+                  HostNetwork runs the gateways on the host network. No NetworkPolicy protects their management port there,
+                  so a cluster on the host network gets new gateways only if this field is set.
                 type: boolean
               image:
                 description: |-

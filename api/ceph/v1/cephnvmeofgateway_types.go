@@ -81,8 +81,8 @@ type NVMeOFGatewaySpec struct {
 	// +optional
 	Ports *NVMeOFGatewayPorts `json:"ports,omitempty"`
 
-	// HostNetwork runs the gateways on the host network. When unset, the setting of the
-	// CephCluster applies.
+	// HostNetwork runs the gateways on the host network. No NetworkPolicy protects their management port there,
+	// so a cluster on the host network gets new gateways only if this field is set.
 	// +optional
 	HostNetwork *bool `json:"hostNetwork,omitempty"`
 

@@ -14,6 +14,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -275,7 +276,26 @@ func (c controller) observeDaemons(ctx context.Context, observed *state, cluster
 	if err != nil {
 		return err
 	}
+
+	observed.checkHostNetwork()
 	return c.observeNameConflicts(ctx, observed, ids)
+}
+
+// checkHostNetwork sets a refusal if the gateways would get onto the host network without their own spec asking for that.
+// No NetworkPolicy protects the management port there. Gateways that are already on the host network stay.
+func (s *state) checkHostNetwork() {
+	if !s.hostNetwork() || ptr.Deref(s.gw.Spec.HostNetwork, false) {
+		return
+	}
+	for _, deployment := range s.daemons.Deployments {
+		if deployment.Spec.Template.Spec.HostNetwork {
+			return
+		}
+	}
+
+	s.refuse(kit.Plan{Err: kit.Terminal("spec.hostNetwork", "on the cluster's host network, whoever reaches port %d of a node could export any RBD image; "+
+		"close that port with a firewall and set the field to true, or set it to false unless the operator enforces the host network",
+		ports(&s.gw.Spec).GatewayPort)})
 }
 
 // observeNameConflicts sets a refusal if a Deployment has a gateway's name, but not its labels.

@@ -469,6 +469,36 @@ func TestPodSettings(t *testing.T) {
 	)
 }
 
+func TestHostNetworkIsNotInherited(t *testing.T) {
+	setHostNetwork := func(on *bool) kittest.Act { return edit(func(s *cephv1.NVMeOFGatewaySpec) { s.HostNetwork = on }) }
+	refused := expect(kit.ReasonInvalidSpec, "spec.hostNetwork", "5500")
+	onHost := ct.Edit(ct.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.Network.Provider = "host" })
+
+	newFixture(t).Play(t,
+		onHost,
+		ct.Create(newGateway()),
+		refused,
+		only(),
+
+		setHostNetwork(new(false)),
+		ct.Runs(gatewayA, "HostNetwork:false"),
+
+		setHostNetwork(nil),
+		refused,
+		ct.Runs(gatewayA, "HostNetwork:false"),
+	)
+
+	// Gateways that are already on the host network are still reconciled.
+	newFixture(t).Play(t,
+		onHost,
+		ct.Create(newGateway()),
+		setHostNetwork(new(true)),
+		setHostNetwork(nil),
+		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances = 3 }),
+		ct.Runs(gatewayC, "HostNetwork:true"),
+	)
+}
+
 // Rook runs the gateways a and b, and has left c registered. Each gateway keeps Rook's pod and configuration until its own update.
 func TestAdoptGateways(t *testing.T) {
 	f := newFixture(t)
