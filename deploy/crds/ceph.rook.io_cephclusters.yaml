@@ -296,14 +296,14 @@ spec:
                       of that Prometheus. Default: false.'
                     type: boolean
                   ssl:
-                    description: 'SSL serves HTTPS, with a self-signed certificate
-                      unless sslCertificateRef is set. Default: false; set it to true
-                      explicitly.'
+                    description: |-
+                      SSL serves HTTPS, with a self-signed certificate unless sslCertificateRef is set. Default: true, but a dashboard
+                      that already serves HTTP keeps doing so.
                     type: boolean
                   sslCertificateRef:
                     description: |-
                       SSLCertificateRef is a Secret of type kubernetes.io/tls in the cluster's namespace, whose certificate the
-                      dashboard serves if ssl is true. A renewed certificate is applied automatically. If the field is removed, the
+                      dashboard serves over HTTPS. A renewed certificate is applied automatically. If the field is removed, the
                       dashboard gets a self-signed certificate.
                     maxLength: 253
                     minLength: 1

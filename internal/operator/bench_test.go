@@ -148,7 +148,7 @@ func (r *benchRig) create(osds int) {
 	cl := benchCluster()
 	cl.Spec = cephv1.ClusterSpec{
 		CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook",
-		Mon: cephv1.MonSpec{Count: 3}, Mgr: cephv1.MgrSpec{Count: 2}, Dashboard: cephv1.DashboardSpec{Enabled: true, SSL: true},
+		Mon: cephv1.MonSpec{Count: 3}, Mgr: cephv1.MgrSpec{Count: 2}, Dashboard: cephv1.DashboardSpec{Enabled: true, SSL: new(true)},
 		Storage:              cephv1.StorageScopeSpec{UseAllNodes: true, Selection: cephv1.Selection{UseAllDevices: new(true)}},
 		DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: true},
 	}

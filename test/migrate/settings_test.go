@@ -77,7 +77,7 @@ func TestFixtureIsWhatRookLeaves(t *testing.T) {
 // Other settings of the dashboard and the log collector are adopted without a change, too. In particular, no mgr module is enabled
 // or disabled, which would restart the active mgr.
 func TestAdoptOtherSettings(t *testing.T) {
-	for _, dashboard := range []cephv1.DashboardSpec{{Enabled: true}, {Enabled: true, SSL: true, Port: 9000}} {
+	for _, dashboard := range []cephv1.DashboardSpec{{Enabled: true}, {Enabled: true, SSL: new(true), Port: 9000}} {
 		f := newFixture(t)
 		f.Cluster.Spec.Dashboard = dashboard
 		f.Cluster.Spec.LogCollector.Enabled = true

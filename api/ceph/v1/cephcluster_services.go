@@ -35,10 +35,11 @@ type DashboardSpec struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	Port int `json:"port,omitempty"`
-	// SSL serves HTTPS, with a self-signed certificate unless sslCertificateRef is set. Default: false; set it to true explicitly.
-	SSL bool `json:"ssl,omitempty"`
+	// SSL serves HTTPS, with a self-signed certificate unless sslCertificateRef is set. Default: true, but a dashboard
+	// that already serves HTTP keeps doing so.
+	SSL *bool `json:"ssl,omitempty"`
 	// SSLCertificateRef is a Secret of type kubernetes.io/tls in the cluster's namespace, whose certificate the
-	// dashboard serves if ssl is true. A renewed certificate is applied automatically. If the field is removed, the
+	// dashboard serves over HTTPS. A renewed certificate is applied automatically. If the field is removed, the
 	// dashboard gets a self-signed certificate.
 	//
 	// +kubebuilder:validation:MinLength=1
@@ -52,12 +53,15 @@ type DashboardSpec struct {
 	PrometheusEndpointSSLVerify bool `json:"prometheusEndpointSSLVerify,omitempty"`
 }
 
+// UsesTLS reports whether a new dashboard serves HTTPS.
+func (d DashboardSpec) UsesTLS() bool { return d.SSL == nil || *d.SSL }
+
 // EffectivePort returns the port of the dashboard, or the default for HTTP or HTTPS.
 func (d DashboardSpec) EffectivePort() int {
 	switch {
 	case d.Port > 0:
 		return d.Port
-	case d.SSL:
+	case d.UsesTLS():
 		return DefaultDashboardSSLPort
 	default:
 		return DefaultDashboardPort

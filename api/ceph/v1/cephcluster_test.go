@@ -234,9 +234,10 @@ func TestPerDaemon(t *testing.T) {
 
 func TestPorts(t *testing.T) {
 	for dashboard, want := range map[DashboardSpec]int{
-		{}:                   7000,
-		{SSL: true}:          8443,
-		{SSL: true, Port: 9}: 9,
+		{}:                8443,
+		{SSL: new(false)}: 7000,
+		{SSL: new(true)}:  8443,
+		{Port: 9}:         9,
 	} {
 		if got := dashboard.EffectivePort(); got != want {
 			t.Errorf("EffectivePort of %+v = %d, want %d", dashboard, got, want)

@@ -58,7 +58,7 @@ func (c *Controller) observeCertificate(
 	ctx context.Context, cl *cephv1.CephCluster, cephVersion string, keys config.Client,
 ) (supplied SuppliedCertificate, err error) {
 	settings := cl.Spec.Dashboard
-	if !settings.Enabled || !settings.SSL {
+	if !settings.Enabled || !settings.UsesTLS() {
 		return supplied, nil
 	}
 

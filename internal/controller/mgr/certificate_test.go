@@ -56,7 +56,7 @@ func putSecret(name string, s *corev1.Secret) kittest.Act {
 }
 
 func useCertificate(name string) kittest.Act {
-	return kittest.Act{Name: "sslCertificateRef: " + name, Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true, SSLCertificateRef: name})}
+	return kittest.Act{Name: "sslCertificateRef: " + name, Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: new(true), SSLCertificateRef: name})}
 }
 
 func cephOf(w *kittest.World) *cephtest.Cluster { return w.Data.(*cephtest.Cluster) }
@@ -186,7 +186,7 @@ func TestUnusableCertificateIsReported(t *testing.T) {
 		"too large for a mon": {secret: huge, want: "64 KiB"},
 	} {
 		cl := &cephv1.CephCluster{}
-		cl.Spec.Dashboard = cephv1.DashboardSpec{Enabled: true, SSL: true, SSLCertificateRef: "tls"}
+		cl.Spec.Dashboard = cephv1.DashboardSpec{Enabled: true, SSL: new(true), SSLCertificateRef: "tls"}
 		var p kit.Plan
 		planModules(cl, Observed{Supplied: SuppliedCertificate{problem: whyUnusable(tc.secret, release.V(20, 2, 4))}}, &p)
 		if c := p.Conditions[0]; c.Status != metav1.ConditionFalse || !strings.Contains(c.Message, tc.want) {

@@ -119,6 +119,11 @@ func (c *Controller) readCephAndMgrs(ctx context.Context, cl *cephv1.CephCluster
 		return fmt.Errorf("reading Ceph's settings: %w", err)
 	}
 
+	if observed.Dashboard.KeepsHTTP, err = c.keepsHTTP(ctx, cl, observed.Config); err != nil {
+		return fmt.Errorf("reading the dashboard's Service: %w", err)
+	}
+	cl = observed.Dashboard.withKeptProtocol(cl)
+
 	if balancesReads(cl) {
 		osds, err := cephosd.Recent(ctx, cluster.Recent())
 		if err != nil {
@@ -151,6 +156,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "mgrs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
 
+	cl = observed.Dashboard.withKeptProtocol(cl)
 	plan := kit.Join(kit.Plan{Next: 15 * time.Second}, planMgrs(cl, observed), certificate.Plan(observed.Now, observed.Supplied.dates))
 
 	dash := spec.DashboardOf(cl.Spec.Dashboard)

@@ -62,6 +62,8 @@ func readAtStart(stored []config.Option, option string) bool {
 
 // Dashboard is the observed state of the dashboard.
 type Dashboard struct {
+	// KeepsHTTP means that spec.dashboard.ssl is omitted, and that the dashboard already serves plain HTTP.
+	KeepsHTTP bool
 	// User reports whether the admin user exists; PasswordMatches, whether its password matches the
 	// Secret.
 	User, PasswordMatches bool
@@ -72,6 +74,32 @@ type Dashboard struct {
 	SecretEmpty bool
 	// NewPassword is used if there is no Secret yet.
 	NewPassword ceph.Secret
+}
+
+// keepsHTTP reports whether a dashboard without spec.dashboard.ssl already serves plain HTTP. Such a dashboard does not get TLS,
+// because the new port would break its Ingress and restart the mgrs. stored is Ceph's configuration database.
+func (c *Controller) keepsHTTP(ctx context.Context, cl *cephv1.CephCluster, stored []config.Option) (bool, error) {
+	if !cl.Spec.Dashboard.Enabled || cl.Spec.Dashboard.SSL != nil {
+		return false, nil
+	}
+	if options.Equal(effectiveValue(stored, optSSL), "false") {
+		return true, nil
+	}
+
+	// The Service still tells after the mons were rebuilt without their configuration database.
+	var service corev1.Service
+	_, err := kube.Get(ctx, kube.CacheFirst(c.Cache, c.Live), kit.Key{Namespace: cl.Namespace, Name: spec.App + "-dashboard"}, &service)
+	return slices.ContainsFunc(service.Spec.Ports, func(port corev1.ServicePort) bool { return port.Name == spec.HTTPPortName }), err
+}
+
+// withKeptProtocol returns cl, or a copy with spec.dashboard.ssl set to false if the dashboard keeps plain HTTP.
+func (d Dashboard) withKeptProtocol(cl *cephv1.CephCluster) *cephv1.CephCluster {
+	if !d.KeepsHTTP {
+		return cl
+	}
+	kept := cl.DeepCopy()
+	kept.Spec.Dashboard.SSL = new(false)
+	return kept
 }
 
 // AdminUser creates the dashboard admin user or sets its password from the Secret.
@@ -91,12 +119,12 @@ func dashboardSettings(cl *cephv1.CephCluster, stored []config.Option) []Setting
 	settings := cl.Spec.Dashboard
 	port := strconv.Itoa(spec.ListenPort(settings))
 	sslPort := ""
-	if settings.SSL {
+	if settings.UsesTLS() {
 		sslPort = port
 	}
 
 	// As with Rook, server_port has the port even while TLS makes the dashboard ignore it.
-	opts := []Setting{{optSSL, strconv.FormatBool(settings.SSL)}, {optPort, port}, {optSSLPort, sslPort}, {optPrefix, settings.URLPrefix}}
+	opts := []Setting{{optSSL, strconv.FormatBool(settings.UsesTLS())}, {optPort, port}, {optSSLPort, sslPort}, {optPrefix, settings.URLPrefix}}
 
 	// optAPIVerify is set together with the spec's endpoint, and removed when that endpoint leaves the spec. Otherwise it is
 	// left alone, because it may belong to an endpoint that the user has set in spec.cephConfig.
@@ -130,12 +158,16 @@ func planDashboard(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) (p
 		plan.Create = append(plan.Create, cephx.Opaque(observed.Cluster, PasswordSecret, map[string][]byte{"password": []byte(state.NewPassword.Reveal())}))
 	}
 
+	if state.KeepsHTTP && cl.Spec.Dashboard.SSLCertificateRef != "" {
+		problem = cephv1.WithHint("spec.dashboard.sslCertificateRef has no effect, because the dashboard already serves HTTP", "set spec.dashboard.ssl to true")
+	}
+
 	// The remaining commands need the module to run in an active mgr.
 	if !observed.Modules.On(dashboard) || !observed.Stat.Available {
 		return problem
 	}
 	// A self-signed certificate also serves until a Secret that the spec names is usable.
-	if cl.Spec.Dashboard.SSL && !state.Certificate && !observed.Supplied.usable() {
+	if cl.Spec.Dashboard.UsesTLS() && !state.Certificate && !observed.Supplied.usable() {
 		plan.Do = append(plan.Do, cephmgr.CreateDashboardCertificate())
 	}
 	if !state.Password.IsZero() && !state.PasswordMatches {
@@ -161,7 +193,7 @@ func (c *Controller) observeDashboard(ctx context.Context, cl *cephv1.CephCluste
 		state.PasswordMatches = true // unknown, so change nothing
 	}
 
-	if !cl.Spec.Dashboard.SSL {
+	if !cl.Spec.Dashboard.UsesTLS() {
 		return nil
 	}
 	state.Certificate = mgrValue(observed.Config, optCertificate) != ""

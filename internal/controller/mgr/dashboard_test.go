@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/crypto/bcrypt"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -24,10 +25,10 @@ func TestDashboardLifecycle(t *testing.T) {
 		World: func(t testing.TB) *kittest.World { return newDashboardFixture(t).World },
 		Acts: []kittest.Act{
 			{Name: "off", Do: change(func(*cephv1.CephCluster) {}), Setup: true},
-			{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true})},
-			{Name: "another prefix", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true, URLPrefix: "/ceph"})},
+			{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: new(true)})},
+			{Name: "another prefix", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: new(true), URLPrefix: "/ceph"})},
 			{Name: "another password", Do: secret("correct horse battery\n")},
-			{Name: "without TLS", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, Port: 7001, URLPrefix: "/ceph"})},
+			{Name: "without TLS", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: new(false), Port: 7001, URLPrefix: "/ceph"})},
 			{Name: "off again", Do: withDashboard(cephv1.DashboardSpec{})},
 		},
 		Settle: time.Minute,
@@ -40,7 +41,17 @@ func TestDashboardLifecycle(t *testing.T) {
 // Each case runs its acts, and compares the result with cephState.
 func TestDashboard(t *testing.T) {
 	const generated = "obyha4dqobyha4dqobyha4dq-A1" // the password that constantReader leads to
-	on := kittest.Act{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true})}
+	on := kittest.Act{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: new(true)})}
+	plain := kittest.Act{Name: "without TLS", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: new(false)})}
+	omitted := kittest.Act{Name: "ssl is omitted", Do: withDashboard(cephv1.DashboardSpec{Enabled: true})}
+	const servesHTTP = "on=true err=<nil>\nmgr mgr/dashboard/server_port=7000\nmgr mgr/dashboard/ssl=false\n" +
+		"err=<nil> password=" + generated + " user=true certificate=false"
+	loseService := kittest.Act{Name: "the Service is lost", Do: func(ctx context.Context, w *kittest.World) error {
+		return w.Env.Client.Delete(ctx, &corev1.Service{Namespace: ns, Name: "rook-ceph-mgr-dashboard"})
+	}}
+	loseOption := kittest.Act{Name: "the option is lost", Do: func(ctx context.Context, w *kittest.World) error {
+		return Setting{Name: optSSL}.change().Do(ctx, cephOf(w))
+	}}
 
 	// setOwnOptions sets two options in spec.cephConfig, and in Ceph as the controller of that field would.
 	setOwnOptions := kittest.Act{Name: "own", Do: func(ctx context.Context, w *kittest.World) error {
@@ -73,10 +84,18 @@ func TestDashboard(t *testing.T) {
 		},
 		{
 			name: "no TLS",
-			acts: []kittest.Act{{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, URLPrefix: "/c"})}},
+			acts: []kittest.Act{{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: new(false), URLPrefix: "/c"})}},
 			want: "on=true err=<nil>\nmgr mgr/dashboard/server_port=7000\nmgr mgr/dashboard/ssl=false\nmgr mgr/dashboard/url_prefix=/c\n" +
 				"err=<nil> password=" + generated + " user=true certificate=false",
 		},
+		{
+			name: "TLS by default",
+			acts: []kittest.Act{omitted},
+			want: "on=true err=<nil>\nmgr mgr/dashboard/server_port=8443\nerr=<nil> password=" + generated + " user=true certificate=true",
+		},
+		{name: "HTTP is kept", acts: []kittest.Act{plain, omitted}, want: servesHTTP},
+		{name: "HTTP is kept without the Service", acts: []kittest.Act{plain, omitted, loseService}, want: servesHTTP},
+		{name: "HTTP is kept without the option", acts: []kittest.Act{plain, omitted, loseOption}, want: servesHTTP},
 		{
 			name: "off again",
 			acts: []kittest.Act{on, {Name: "off", Do: withDashboard(cephv1.DashboardSpec{})}},
@@ -101,9 +120,9 @@ func TestDashboard(t *testing.T) {
 // Startup options are set while the dashboard is disabled.
 func TestTheDashboardStartsAfterItsOptionsAreSet(t *testing.T) {
 	f := play(t,
-		kittest.Act{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true, Port: 9000})},
-		kittest.Act{Name: "prefix", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true, Port: 9000, URLPrefix: "/x"})},
-		kittest.Act{Name: "a Prometheus", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true, Port: 9000, URLPrefix: "/x", PrometheusEndpoint: "http://p"})},
+		kittest.Act{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: new(true), Port: 9000})},
+		kittest.Act{Name: "prefix", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: new(true), Port: 9000, URLPrefix: "/x"})},
+		kittest.Act{Name: "a Prometheus", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: new(true), Port: 9000, URLPrefix: "/x", PrometheusEndpoint: "http://p"})},
 	)
 	re := regexp.MustCompile(`\bmgr/dashboard/\w+|\bdashboard\b`)
 	var got []string
@@ -164,5 +183,14 @@ func TestEmptyPasswordIsReported(t *testing.T) {
 		if _, ok := a.(AdminUser); ok {
 			t.Errorf("plan = %s, want no change of the admin user", p)
 		}
+	}
+}
+
+func TestCertificateOfAnHTTPDashboardIsReported(t *testing.T) {
+	cl := &cephv1.CephCluster{}
+	cl.Spec.Dashboard = cephv1.DashboardSpec{Enabled: true, SSLCertificateRef: "tls"}
+	problem := planDashboard(cl, Observed{Dashboard: Dashboard{KeepsHTTP: true}}, &kit.Plan{})
+	if !strings.Contains(problem, "set spec.dashboard.ssl to true") {
+		t.Errorf("the problem is %q, want it to ask for spec.dashboard.ssl", problem)
 	}
 }

@@ -83,18 +83,18 @@ func TestEffectiveDashboardSettings(t *testing.T) {
 		// want lists the planned commands, each as its last word and its option.
 		want string
 	}{
-		"Rook with TLS":           {spec: cephv1.DashboardSpec{SSL: true}, stored: rook},
-		"Rook without TLS":        {stored: "ssl=False server_port=7000 PROMETHEUS_API_SSL_VERIFY=false"},
-		"Rook with a port":        {spec: cephv1.DashboardSpec{SSL: true, Port: 9000}, stored: "server_port=9000 ssl_server_port=9000"},
-		"Rook with Ceph's port":   {spec: cephv1.DashboardSpec{Port: 8080}, stored: "ssl=false"},
-		"Rook with an endpoint":   {spec: cephv1.DashboardSpec{SSL: true, PrometheusEndpoint: "p", PrometheusEndpointSSLVerify: true}, stored: "server_port=8443 PROMETHEUS_API_HOST=p"},
-		"stored defaults":         {spec: cephv1.DashboardSpec{SSL: true}, stored: "ssl=true ssl_server_port=8443", want: "set server_port"},
-		"an unused port":          {stored: "ssl=false server_port=7000 ssl_server_port=9000", want: "rm ssl_server_port"},
-		"another port":            {spec: cephv1.DashboardSpec{SSL: true, Port: 9000}, stored: rook, want: "disable, set server_port, set ssl_server_port"},
-		"another port, no TLS":    {stored: "ssl=false", want: "disable, set server_port"},
-		"TLS is turned on":        {spec: cephv1.DashboardSpec{SSL: true}, stored: "ssl=false server_port=8443", want: "disable, rm ssl"},
-		"TLS is off globally":     {spec: cephv1.DashboardSpec{SSL: true}, global: "ssl=false", stored: rook, want: "disable, set ssl"},
-		"the endpoint is removed": {spec: cephv1.DashboardSpec{SSL: true}, stored: rook + " PROMETHEUS_API_HOST=p", want: "rm PROMETHEUS_API_SSL_VERIFY, rm PROMETHEUS_API_HOST"},
+		"Rook with TLS":           {spec: cephv1.DashboardSpec{SSL: new(true)}, stored: rook},
+		"Rook without TLS":        {spec: cephv1.DashboardSpec{SSL: new(false)}, stored: "ssl=False server_port=7000 PROMETHEUS_API_SSL_VERIFY=false"},
+		"Rook with a port":        {spec: cephv1.DashboardSpec{SSL: new(true), Port: 9000}, stored: "server_port=9000 ssl_server_port=9000"},
+		"Rook with Ceph's port":   {spec: cephv1.DashboardSpec{SSL: new(false), Port: 8080}, stored: "ssl=false"},
+		"Rook with an endpoint":   {spec: cephv1.DashboardSpec{SSL: new(true), PrometheusEndpoint: "p", PrometheusEndpointSSLVerify: true}, stored: "server_port=8443 PROMETHEUS_API_HOST=p"},
+		"stored defaults":         {spec: cephv1.DashboardSpec{SSL: new(true)}, stored: "ssl=true ssl_server_port=8443", want: "set server_port"},
+		"an unused port":          {spec: cephv1.DashboardSpec{SSL: new(false)}, stored: "ssl=false server_port=7000 ssl_server_port=9000", want: "rm ssl_server_port"},
+		"another port":            {spec: cephv1.DashboardSpec{SSL: new(true), Port: 9000}, stored: rook, want: "disable, set server_port, set ssl_server_port"},
+		"another port, no TLS":    {spec: cephv1.DashboardSpec{SSL: new(false)}, stored: "ssl=false", want: "disable, set server_port"},
+		"TLS is turned on":        {spec: cephv1.DashboardSpec{SSL: new(true)}, stored: "ssl=false server_port=8443", want: "disable, rm ssl"},
+		"TLS is off globally":     {spec: cephv1.DashboardSpec{SSL: new(true)}, global: "ssl=false", stored: rook, want: "disable, set ssl"},
+		"the endpoint is removed": {spec: cephv1.DashboardSpec{SSL: new(true)}, stored: rook + " PROMETHEUS_API_HOST=p", want: "rm PROMETHEUS_API_SSL_VERIFY, rm PROMETHEUS_API_HOST"},
 	} {
 		cl, observed := &cephv1.CephCluster{}, Observed{}
 		cl.Spec.Dashboard, observed.Modules.Enabled = c.spec, []string{dashboard, "prometheus"}

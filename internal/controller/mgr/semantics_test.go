@@ -115,10 +115,10 @@ func TestRookSemantics(t *testing.T) {
 		`monitoring: {port: 9000}`, ports, "map[9000:9000]")
 	spectest.Row(t, "monitoring.interval sets the scrape interval of the prometheus module",
 		`monitoring: {interval: 1m}`, changes, "[{mgr/prometheus/scrape_interval 60}]")
-	spectest.Row(t, "the dashboard's default port is 7000",
-		`dashboard: {enabled: true}`, ports, "map[7000:7000 9283:9283]")
+	spectest.Row(t, "the dashboard's default port without TLS is 7000",
+		`dashboard: {enabled: true, ssl: false}`, ports, "map[7000:7000 9283:9283]")
 	spectest.Row(t, "the dashboard's default port with TLS is 8443",
-		`dashboard: {enabled: true, ssl: true}`, ports, "map[8443:8443 9283:9283]")
+		`dashboard: {enabled: true}`, ports, "map[8443:8443 9283:9283]")
 	spectest.Row(t, "dashboard.urlPrefix is passed to the dashboard module",
 		`dashboard: {enabled: true, ssl: true, urlPrefix: /a}`, changes, "[{mgr/dashboard/server_port 8443} {mgr/dashboard/url_prefix /a}]")
 	spectest.Row(t, "a disabled dashboard has no Service",
@@ -136,5 +136,5 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "an existing dashboard certificate is kept",
 		`dashboard: {enabled: true, ssl: true}`, dashboardSteps(Dashboard{Certificate: true}), "[]")
 	spectest.Row(t, "the dashboard's password is set from its Secret",
-		`dashboard: {enabled: true}`, dashboardSteps(Dashboard{User: true, Password: ceph.NewSecret("p")}), "[setting the dashboard password from Secret rook-ceph-dashboard-password]")
+		`dashboard: {enabled: true}`, dashboardSteps(Dashboard{Certificate: true, User: true, Password: ceph.NewSecret("p")}), "[setting the dashboard password from Secret rook-ceph-dashboard-password]")
 }

@@ -91,7 +91,7 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 		fmt.Sprintf("it is negative or above %d, so crash reports are kept forever; use a value such as 30, or remove it", MaxCrashDays))
 
 	checkMgrModules(spec, add)
-	add(spec.Dashboard.Enabled && spec.Dashboard.SSLCertificateRef != "" && !spec.Dashboard.SSL, "spec.dashboard.sslCertificateRef",
+	add(spec.Dashboard.Enabled && spec.Dashboard.SSLCertificateRef != "" && !spec.Dashboard.UsesTLS(), "spec.dashboard.sslCertificateRef",
 		"it has no effect unless spec.dashboard.ssl is true")
 
 	add(!spec.IsExternal() && len(spec.Monitoring.ExternalMgrEndpoints) > 0, "spec.monitoring.externalMgrEndpoints", "it applies only to external clusters")

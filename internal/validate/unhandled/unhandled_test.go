@@ -64,7 +64,7 @@ var unsupportedFields = []struct {
 		s.Mgr.Modules = []cephv1.Module{{Name: "rook", Enabled: true}}
 	}},
 	{path: "spec.dashboard.sslCertificateRef", set: func(s *cephv1.ClusterSpec) {
-		s.Dashboard = cephv1.DashboardSpec{Enabled: true, SSLCertificateRef: "tls"}
+		s.Dashboard = cephv1.DashboardSpec{Enabled: true, SSL: new(false), SSLCertificateRef: "tls"}
 	}},
 	{path: "spec.mgr.modules[0]", set: func(s *cephv1.ClusterSpec) {
 		s.Mgr.Modules = []cephv1.Module{{Name: "dashboard", Enabled: true}}

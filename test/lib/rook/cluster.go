@@ -165,11 +165,12 @@ func (b *Builder) dashboard() {
 	set := func(option string, value any) {
 		b.Sim.Ceph.SetOption("mgr", "mgr/dashboard/"+option, fmt.Sprint(value))
 	}
-	if !d.SSL {
+	ssl := d.SSL != nil && *d.SSL // Rook's default is false
+	if !ssl {
 		name, port = "http-dashboard", 7000
 		set("ssl", false)
 	}
-	if port = cmp.Or(d.Port, port); d.SSL && port != 8443 {
+	if port = cmp.Or(d.Port, port); ssl && port != 8443 {
 		set("ssl_server_port", port)
 	}
 	set("server_port", port)

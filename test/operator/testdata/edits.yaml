@@ -151,6 +151,7 @@ values:
   s3.enabled: false
   dashboardEnabled: false
   compressionMode: force
+  dashboard.ssl: false
   dashboard.sslCertificateRef: tls
 
 # The values for the second edit of a leaf, where its type does not give a useful one. The longest pattern wins.

@@ -87,7 +87,7 @@ func DashboardOf(d cephv1.DashboardSpec) *Dashboard {
 	if !d.Enabled {
 		return nil
 	}
-	return &Dashboard{SSL: d.SSL, Port: int32(ListenPort(d)), ServicePort: int32(d.EffectivePort())}
+	return &Dashboard{SSL: d.UsesTLS(), Port: int32(ListenPort(d)), ServicePort: int32(d.EffectivePort())}
 }
 
 // MetricsPort returns the metrics port, or 0 if metrics are disabled.
@@ -101,12 +101,15 @@ func MetricsPort(m cephv1.MonitoringSpec) int32 {
 	return cephv1.DefaultMetricsPort
 }
 
+// HTTPPortName is the name of the Service port of a dashboard without TLS.
+const HTTPPortName = "http-dashboard"
+
 // portName returns the Service port name, which users depend on.
 func (d Dashboard) portName() string {
 	if d.SSL {
 		return "https-dashboard"
 	}
-	return "http-dashboard"
+	return HTTPPortName
 }
 
 // Deployment builds a mgr's Deployment.
