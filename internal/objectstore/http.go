@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ceph/go-ceph/rgw/admin"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -77,13 +78,20 @@ func (o *Opener) client(store *cephv1.CephObjectStore, c Connection) *httpClient
 // Peer returns a gateway of another zone at peer.URL. It needs no CephObjectStore. Errors are those of
 // Store.Request, except that a missing response is not a wait.
 func (o *Opener) Peer(peer Connection) rgw.Gateway {
+	store := o.peer(peer)
+	return store.As(store.AdminKey())
+}
+
+// peer returns a Store without an Object for a gateway of another zone.
+func (o *Opener) peer(peer Connection) *Store {
 	peerPolicy := policy{trust: peer.Trust, insecure: peer.InsecureSkipVerify, external: true, peer: true}
 	if u, err := url.Parse(peer.URL); err == nil { // otherwise every request fails
 		peerPolicy.serverName = u.Hostname()
 	}
 
 	store := &Store{URL: strings.TrimRight(peer.URL, "/"), HTTP: o.clientFor(kit.Key{Name: peer.URL}, peerPolicy)}
-	return store.As(rgw.Key{Access: peer.AccessKey, Secret: peer.SecretKey})
+	store.Admin = &admin.API{Endpoint: store.URL, AccessKey: peer.AccessKey.Reveal(), SecretKey: peer.SecretKey.Reveal(), HTTPClient: checked{store.HTTP}}
+	return store
 }
 
 // As binds Request to a key.
@@ -226,7 +234,7 @@ func (h *httpClient) acquire(ctx context.Context) error {
 	}
 }
 
-// unreachable returns the error for a request without a response. It drops the URL, whose query may hold keys, and the local port,
+// unreachable returns the error for a request without a response. It drops the URL, whose query may hold an access key, and the local port,
 // which would change the condition with every attempt.
 func (h *httpClient) unreachable(req *http.Request, err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {

@@ -131,6 +131,7 @@ type Store struct {
 	HTTP admin.HTTPClient
 
 	connection Connection
+	opener     *Opener
 }
 
 // Destroyed reports whether nothing needs to be removed from the store, because its cluster is nil
@@ -201,7 +202,7 @@ func (o *Opener) Connect(store *cephv1.CephObjectStore, connection Connection) (
 
 	httpClient := o.client(store, connection)
 	api, err := admin.New(connection.URL, connection.AccessKey.Reveal(), connection.SecretKey.Reveal(), checked{httpClient})
-	return &Store{Object: store, Admin: api, URL: connection.URL, HTTP: httpClient, connection: connection}, err
+	return &Store{Object: store, Admin: api, URL: connection.URL, HTTP: httpClient, connection: connection, opener: o}, err
 }
 
 // NotFound reports whether Open failed because the API server says that the store does not exist.

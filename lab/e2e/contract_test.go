@@ -80,7 +80,7 @@ func runContract(t *testing.T, lab *testlab.Lab, image string) {
 		p := startContractPod(t, lab, image, "memstore 1 a")
 		p.mustRun(t, nil, createAdmin)
 		p.daemons().mustRun(t, nil, startGateway)
-		p.test(t, "internal/testing/objectstoretest", "TestGatewayContract", "TestPlacementContract", "TestQuotaContract", "TestClientContract")
+		p.test(t, "internal/testing/objectstoretest", "TestGatewayContract", "TestPlacementContract", "TestSetUserKeyContract", "TestQuotaContract", "TestClientContract")
 		for _, controller := range []string{"user", "claim", "notification"} {
 			p.test(t, "internal/controller/object/"+controller)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 )
 
-// Gateway sends a request to a gateway as the realm's system user, and returns the body of a
+// Gateway sends a request to a gateway as the realm's system user or as the admin user, and returns the body of a
 // successful response. target is a path with a query.
 type Gateway func(ctx context.Context, method, target string, body []byte) ([]byte, error)
 
@@ -31,6 +31,16 @@ func (g Gateway) get(ctx context.Context, path string, query url.Values, v any) 
 func (g Gateway) Period(ctx context.Context, realm string) (period Document, err error) {
 	err = g.get(ctx, "/admin/realm/period", url.Values{"realm_name": {realm}}, &period)
 	return period, err
+}
+
+// State returns the gateway's zone and, if that can have peers, its realm's current period.
+func (g Gateway) State(ctx context.Context) (state State, err error) {
+	state.Zone, err = g.Zone(ctx)
+	if err != nil || SystemKey(state.Zone).Access.IsZero() || state.Zone.Text("realm_id") == "" {
+		return state, err
+	}
+	err = g.get(ctx, "/admin/realm/period", url.Values{"realm_id": {state.Zone.Text("realm_id")}}, &state.Period)
+	return state, err
 }
 
 // relay runs the command against c.Via. radosgw-admin takes the keys for a URL only as arguments,

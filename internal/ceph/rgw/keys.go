@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"fmt"
+	"net/http"
 	"net/url"
 	"slices"
 	"syscall"
@@ -89,6 +91,33 @@ func (s Site) ReadSystemUser(ctx context.Context, r tool.Runner) (Document, erro
 // UserKey returns a user's key with the given access key, or a zero one.
 func UserKey(user Document, access ceph.Secret) Key {
 	return keyOf(user.Find("keys", "access_key", access.Reveal()))
+}
+
+// SetUserKey adds an S3 key to a user, or replaces the secret of one that the user has. The caller needs the capability metadata=*.
+//
+// It rewrites the user's whole metadata entry, because that request has a body. The other requests take the secret key in
+// their URL, which the gateway logs. A secondary zone does not forward the request. The gateway refuses another user's access key.
+func (g Gateway) SetUserKey(ctx context.Context, id string, key Key) error {
+	const path = "/admin/metadata/user"
+	query := url.Values{"key": {id}}
+	var entry Document
+	if err := g.get(ctx, path, query, &entry); err != nil {
+		return err
+	}
+	user := entry.Child("data")
+	if user == nil {
+		return fmt.Errorf("the reply to %s has no user", path)
+	}
+
+	pair := key.Document()
+	pair["user"] = id
+	pair["active"] = true
+	others := slices.DeleteFunc(user.List("keys"), func(other Document) bool { return keyOf(other).Access.Equal(key.Access) })
+	user["keys"] = append(others, pair)
+
+	// The entry's version is left out. The gateway then counts it up, and would otherwise store it unchanged.
+	_, err := g(ctx, http.MethodPut, path+"?"+query.Encode(), []byte(Document{"key": "user:" + id, "data": user}.JSON()))
+	return err
 }
 
 // PutSystemUser returns the command that creates or replaces the system user.

@@ -22,8 +22,8 @@ import (
 const (
 	storeName         = "external-store"
 	certificateSecret = "ceph-rgw-tls-cert"
-	// adminCaps are the capabilities that Rook's export gives the gateway's admin user.
-	adminCaps = "buckets=*;users=*;usage=read;metadata=read;zone=read;info=read"
+	// adminCaps are the capabilities that Rook's export gives the gateway's admin user, and that to write metadata, for supplied keys.
+	adminCaps = "buckets=*;users=*;usage=read;metadata=*;zone=read;info=read"
 	// accountsRelease is the first major version of Ceph that has accounts.
 	accountsRelease = 19
 )

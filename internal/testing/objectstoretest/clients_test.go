@@ -64,7 +64,7 @@ func clientCases(reef bool) []kittest.Act {
 	ann := admin.User{ID: "ann"}
 	one := admin.Bucket{Bucket: "one"} // the bucket for the Admin Ops client
 	bucket := new("one")               // the same for the S3 client
-	key := admin.UserKeySpec{UID: "ann", KeyType: "s3", AccessKey: "SECOND", SecretKey: "s"}
+	key := admin.UserKeySpec{UID: "ann", KeyType: "s3", AccessKey: "SECOND", GenerateKey: new(true)}
 	rules := []s3types.LifecycleRule{{ID: new("old"), Status: "Enabled", Filter: &s3types.LifecycleRuleFilter{Prefix: new("p")},
 		Expiration: &s3types.LifecycleExpiration{Days: new(int32(7))}}}
 	noTopic := "NotFound"
@@ -81,6 +81,7 @@ func clientCases(reef bool) []kittest.Act {
 		method("RemoveUserCap", []any{"ann", "usage=read"}, `"perm":"write"`),
 		method("SetUserQuota", admin.QuotaSpec{UID: "ann", Enabled: new(true), MaxSize: new(int64(1001)), MaxObjects: new(int64(-1))}),
 		method("GetUser", ann, `"max_size":1001`, "!SECOND"),
+		Call(asAdmin, "GET /admin/metadata/user?key=ann", `"key":"user:ann"`, `"data":{`), // TestSetUserKeyContract writes it back
 
 		method("CreateBucket", &s3.CreateBucketInput{Bucket: bucket}),
 		method("SetIndividualBucketQuota", admin.QuotaSpec{UID: "rgw-admin-ops-user", Bucket: "one", Enabled: new(true), MaxSize: new(int64(-1)), MaxObjects: new(int64(9))}),

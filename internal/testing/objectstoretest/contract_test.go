@@ -1,11 +1,15 @@
 package objectstoretest
 
 import (
+	"errors"
+	"reflect"
 	"slices"
 	"testing"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
+	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
 // asAdmin is the user of a Call that the admin user sends. After the request, a Call lists words that the reply must
@@ -62,6 +66,60 @@ func placementContract(t *testing.T, f *Fixture) {
 		Call(asAdmin, modify+"&default-storage-class=MISSING", "InvalidArgument"),
 		Call(asAdmin, modify+"&default-storage-class=STANDARD", placed, withClass),
 	)
+}
+
+// TestSetUserKeyContract pins how a key is stored through the user's metadata entry.
+func TestSetUserKeyContract(t *testing.T) { onEachRelease(t, setUserKeyContract) }
+
+func setUserKeyContract(t *testing.T, f *Fixture) {
+	const adminCaps = "/admin/user?caps&user-caps=metadata%3Dwrite&uid=" + objectstore.AdminUser
+	gateway := f.RGW.As(f.RGW.AdminKey())
+	set := func(user, access, secret string) error {
+		return gateway.SetUserKey(t.Context(), user, rgw.Key{Access: ceph.NewSecret(access), Secret: ceph.NewSecret(secret)})
+	}
+
+	if state, err := gateway.State(t.Context()); err != nil || state.Secondary() {
+		t.Errorf("State: secondary = %t, error = %v, want a zone that is its own master", state.Secondary(), err)
+	}
+
+	f.Play(t,
+		Call(asAdmin, "DELETE "+adminCaps), // an earlier test may have granted it
+		Call(asAdmin, "PUT /admin/user?uid=ann&display-name=Ann%C3%A9&email=a%40example.com&generate-key=false&max-buckets=7&op-mask=read&user-caps=usage%3Dread", "!access_key"),
+		Call(asAdmin, "PUT /admin/user?quota&quota-type=user&uid=ann&enabled=true&max-size=1001&max-objects=5"),
+		Call(asAdmin, "PUT /admin/user?uid=bo&display-name=B&access-key=BO&secret-key=s"),
+	)
+	if err := set("ann", "ANN", "s"); !objectstore.HasCode(err, "AccessDenied") {
+		t.Errorf("without the capability: %v, want AccessDenied", err)
+	}
+
+	f.Play(t, Call(asAdmin, "PUT "+adminCaps))
+	want, err := f.RGW.User(t.Context(), "ann")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const secret = `a+b%2B/<&>"\ =`
+	if err := errors.Join(set("ann", "ANN", "first"), set("ann", "ANN", secret), set("ann", "SECOND", "s")); err != nil {
+		t.Fatal(err)
+	}
+	if err := set("ann", "BO", "stolen"); !objectstore.HasCode(err, "BucketAlreadyExists") {
+		t.Errorf("with another user's access key: %v, want BucketAlreadyExists", err)
+	}
+	if err := set("nobody", "NONE", "s"); !objectstore.HasCode(err, "NoSuchKey") {
+		t.Errorf("without the user: %v, want NoSuchKey", err)
+	}
+
+	got, err := f.RGW.User(t.Context(), "ann")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if keys := objectstore.Keys(got); len(keys) != 2 || keys[0].Secret.Reveal() != secret {
+		t.Errorf("the keys are %+v, want ANN with the secret %s, and SECOND", got.Keys, secret)
+	}
+	got.Keys = want.Keys
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("the user is %+v, want only the keys of %+v to change", got, want)
+	}
+	f.Play(t, Call("ann", "GET /"), Call(asAdmin, "GET /admin/user?access-key=SECOND", `"user_id":"ann"`))
 }
 
 // TestQuotaContract pins how radosgw-admin prints quotas and usage. The tool must reach the gateway's cluster with its

@@ -56,6 +56,8 @@ type Fixture struct {
 	RGW *objectstore.Store
 	// Intercept, if set, sees the controllers' requests. An error is a network failure.
 	Intercept func(*http.Request) error
+	// Peers are the gateways of other zones, by host.
+	Peers map[string]http.RoundTripper
 	// Requests are the controllers' requests so far, as "PUT /admin/user".
 	Requests []string
 	// Settings are the operator's settings.
@@ -151,12 +153,15 @@ func (f *Fixture) removeNew(t testing.TB, list, remove string) {
 // RoundTrip carries the controllers' requests.
 func (f *Fixture) RoundTrip(req *http.Request) (*http.Response, error) {
 	f.Requests = append(f.Requests, req.Method+" "+req.URL.Path)
+	if req.URL.Query().Has("secret-key") {
+		return nil, errors.New("the URL has a secret key, which the gateway would log")
+	}
 	if f.Intercept != nil {
 		if err := f.Intercept(req); err != nil {
 			return nil, err
 		}
 	}
-	return f.transport.RoundTrip(req)
+	return cmp.Or(f.Peers[req.URL.Host], f.transport).RoundTrip(req)
 }
 
 // Call sends "METHOD /path?query[ body]" as a user, or as the admin user for "".

@@ -125,6 +125,41 @@ func (g *Gateway) adminUser(method string, q url.Values) *Response {
 	return OK("")
 }
 
+// adminUserMetadata lists the users, or reads or replaces the metadata entry of one. As in RGWOp_Metadata_Put, the body
+// replaces the whole user, and no value in it is decoded a second time.
+func (g *Gateway) adminUserMetadata(r Request) *Response {
+	id := r.Query.Get("key")
+	var entry struct {
+		Key  string      `json:"key"`
+		Data *admin.User `json:"data"`
+	}
+	mayWrite := func(c admin.UserCapSpec) bool { return c.Type == "metadata" && c.Perm != "read" }
+
+	switch {
+	case !r.Query.Has("key"):
+		return asJSON(slices.Sorted(maps.Keys(g.Users)))
+	case r.Method == http.MethodGet && g.Users[id] == nil:
+		return Fail(http.StatusNotFound, "NoSuchKey", "")
+	case r.Method == http.MethodGet:
+		entry.Key = "user:" + id
+		entry.Data = g.Users[id]
+		return asJSON(entry)
+	case !slices.ContainsFunc(r.Caller.Caps, mayWrite):
+		return Fail(http.StatusForbidden, "AccessDenied", "")
+	case json.Unmarshal(r.Body, &entry) != nil || entry.Data == nil:
+		return Fail(http.StatusBadRequest, "InvalidArgument", "")
+	}
+
+	for _, key := range entry.Data.Keys {
+		if owner := g.keyOwner(key.AccessKey); owner != nil && owner.ID != id {
+			return Fail(http.StatusConflict, "BucketAlreadyExists", "") // the code of EEXIST
+		}
+	}
+	slices.SortFunc(entry.Data.Keys, func(a, b admin.UserKeySpec) int { return cmp.Compare(a.AccessKey, b.AccessKey) })
+	g.Users[id] = entry.Data
+	return &Response{Status: http.StatusNoContent}
+}
+
 // adminZone returns the zone's placements, without their pools.
 func (g *Gateway) adminZone() *Response {
 	type object = map[string]any
@@ -172,7 +207,9 @@ func (g *Gateway) createUser(q url.Values) *Response {
 	}
 	modifyUser(u, q)
 	changeCaps(u, q, true)
-	addKey(u, q)
+	if q.Get("generate-key") != "false" || q.Has("access-key") {
+		addKey(u, q)
+	}
 	g.Users[u.ID] = u
 	return asJSON(u)
 }

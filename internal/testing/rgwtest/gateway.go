@@ -18,7 +18,7 @@ import (
 )
 
 // Gateway is a fake radosgw with the parts of the Admin Ops and S3 APIs that the operator uses. It
-// identifies a caller by the access key alone, and does not enforce quotas or capabilities.
+// identifies a caller by the access key alone, and enforces no quota, and no capability but that to write metadata.
 // TestGatewayContract in package objectstoretest compares it with the real one.
 type Gateway struct {
 	// Users, Buckets and Accounts are by ID or name. Tests may use them between requests.
@@ -117,7 +117,7 @@ func (g *Gateway) serve(r Request) *Response {
 	case "admin/config":
 		return g.adminZone()
 	case "admin/metadata/user":
-		return asJSON(slices.Sorted(maps.Keys(g.Users)))
+		return g.adminUserMetadata(r)
 	case "admin/metadata/account":
 		return asJSON(slices.Sorted(maps.Keys(g.Accounts)))
 	case "/":

@@ -21,6 +21,9 @@ import (
 // This file decides which S3 keys a user has, and which of them its Secret publishes. A rotation has three steps: add the new
 // key, publish it, and remove the old keys after the overlap, which gives applications time to switch.
 
+// ReasonAdminLacksCapability is the reason of the wait for a provider that has to grant the store's admin user a capability.
+const ReasonAdminLacksCapability = "AdminUserLacksCapability"
+
 // Credentials is the observed state of a user's keys and of the Secret that publishes one of them.
 type Credentials struct {
 	User *admin.User
@@ -30,6 +33,8 @@ type Credentials struct {
 	AccessField, SecretField string
 	// Supplied are the keys from spec.keys. If there are any, they replace all other keys.
 	Supplied []rgw.Key
+	// ProviderOwnsAdmin means that the store's admin user belongs to the provider of an external store or cluster.
+	ProviderOwnsAdmin bool
 	// Preferred, if set, is the one of the user's keys to publish.
 	Preferred *rgw.Key
 	// Exclusive removes all keys but the published one.
@@ -66,13 +71,13 @@ func (c Credentials) Plan(secret *corev1.Secret) (plan kit.Plan, settled bool) {
 	}
 
 	want := c.desiredKeys(have, publishedKey)
-	plan.Do = addKeys(c.User, want)
+	plan.Do = c.addKeys(want)
 	if len(plan.Do) > 0 {
 		return plan, false
 	}
 
 	key := find(have, want[0].Access.Reveal())
-	surplus := removeKeys(c.User, want)
+	surplus := c.removeKeys(want)
 	secret.Data[c.AccessField] = []byte(key.Access.Reveal())
 	secret.Data[c.SecretField] = []byte(key.Secret.Reveal())
 	plan.Do = []kit.Action{kit.ApplyOver(secret, c.Published)}
@@ -130,7 +135,8 @@ func (c Credentials) desiredKeys(have []rgw.Key, publishedKey string) []rgw.Key 
 // grant access to the user's buckets.
 func Revoke(u *admin.User) []kit.Action {
 	want := []rgw.Key{revocationKey(u)}
-	return append(addKeys(u, want), removeKeys(u, want)...)
+	c := Credentials{User: u}
+	return append(c.addKeys(want), c.removeKeys(want)...)
 }
 
 // revocationKey returns the key that Revoke leaves, without its secret.
@@ -162,39 +168,76 @@ func find(keys []rgw.Key, accessKey string) *rgw.Key {
 
 // addKeys returns the actions that create the keys which the user lacks, or has with another secret. A key without a
 // secret gets a generated one.
-func addKeys(user *admin.User, want []rgw.Key) (do []kit.Action) {
+func (c Credentials) addKeys(want []rgw.Key) (do []kit.Action) {
 	for _, key := range want {
-		have := find(objectstore.Keys(user), key.Access.Reveal())
-		if have != nil && (key.Secret.IsZero() || key.Secret.Equal(have.Secret)) {
+		have := find(objectstore.Keys(c.User), key.Access.Reveal())
+		switch {
+		case key.Secret.IsZero() && have == nil:
+			do = append(do, generateKey(c.User.ID, key))
+		case !key.Secret.IsZero() && (have == nil || !have.Equal(key)):
+			do = append(do, c.supplyKey(key))
+		}
+	}
+	return do
+}
+
+// generateKey returns the action that creates a key whose secret the gateway chooses, as well as its access key if that is zero.
+func generateKey(user string, key rgw.Key) kit.Action {
+	return objectstore.Change{What: "setting a key of user " + user, Run: func(ctx context.Context, store *objectstore.Store) error {
+		_, err := store.Admin.CreateKey(ctx, admin.UserKeySpec{UID: user, KeyType: "s3", AccessKey: key.Access.Reveal(), GenerateKey: new(true)})
+		return err
+	}}
+}
+
+// supplyKey returns the action that stores a key from spec.keys, without putting its secret into a URL.
+func (c Credentials) supplyKey(key rgw.Key) kit.Action {
+	set := objectstore.Change{What: "setting a key of user " + c.User.ID, Run: func(ctx context.Context, store *objectstore.Store) error {
+		return store.As(store.AdminKey()).SetUserKey(ctx, c.User.ID, key)
+	}}
+
+	return objectstore.Change{What: set.What, Run: func(ctx context.Context, store *objectstore.Store) error {
+		// The admin user gets this capability only in a store that needs it. A secondary zone forwards the grant.
+		if !c.ProviderOwnsAdmin {
+			if _, err := store.Admin.AddUserCap(ctx, objectstore.AdminUser, "metadata=*"); err != nil {
+				return err
+			}
+		}
+
+		err := set.InMasterFirst().Run(ctx, store)
+		if objectstore.HasCode(err, "AccessDenied") {
+			return kit.Waiting(kit.Wait{Reason: ReasonAdminLacksCapability, Blocked: true, For: time.Minute,
+				Message: "spec.keys: the store's admin user may not write metadata, which keeps a secret key out of the gateway's log",
+				Hint:    "have the store's provider run radosgw-admin caps add --caps='metadata=*;zone=read' with the --uid of that user"})
+		}
+		return err
+	}}
+}
+
+// removeKeys returns the actions that remove the user's keys other than those in keep.
+func (c Credentials) removeKeys(keep []rgw.Key) (do []kit.Action) {
+	for _, key := range objectstore.Keys(c.User) {
+		if find(keep, key.Access.Reveal()) != nil {
 			continue
 		}
 
-		do = append(do, objectstore.Change{What: "setting a key of user " + user.ID, Run: func(ctx context.Context, store *objectstore.Store) error {
-			return verbatim(key.Secret.Reveal(), func(secret string) (bool, error) {
-				keys, err := store.Admin.CreateKey(ctx, admin.UserKeySpec{
-					UID: user.ID, KeyType: "s3", AccessKey: key.Access.Reveal(), SecretKey: secret, GenerateKey: new(secret == ""),
-				})
-				stored := find(objectstore.Keys(&admin.User{Keys: ptr.Deref(keys, nil)}), key.Access.Reveal())
-				return stored != nil && stored.Secret.Equal(key.Secret), err
-			})
-		}})
-	}
-	return do
-}
-
-func removeKeys(user *admin.User, keep []rgw.Key) (do []kit.Action) {
-	for _, key := range objectstore.Keys(user) {
-		if find(keep, key.Access.Reveal()) == nil {
-			do = append(do, objectstore.Change{What: "removing a key of user " + user.ID, Run: func(ctx context.Context, store *objectstore.Store) error {
-				return store.Admin.RemoveKey(ctx, admin.UserKeySpec{UID: user.ID, KeyType: "s3", AccessKey: key.Access.Reveal()})
-			}})
+		remove := objectstore.Change{What: "removing a key of user " + c.User.ID, Run: func(ctx context.Context, store *objectstore.Store) error {
+			// Only one of two zones may have the key. The code for a missing key cannot be ignored, because it also rejects the admin's key.
+			user, err := store.User(ctx, c.User.ID)
+			if find(objectstore.Keys(user), key.Access.Reveal()) == nil {
+				return err
+			}
+			return store.Admin.RemoveKey(ctx, admin.UserKeySpec{UID: c.User.ID, KeyType: "s3", AccessKey: key.Access.Reveal()})
+		}}
+		// Supplied keys are set in the master zone, whose next change would bring back a key that is removed only here.
+		if len(c.Supplied) > 0 {
+			remove = remove.InMasterFirst()
 		}
+		do = append(do, remove)
 	}
 	return do
 }
 
-// Taken reports whether an access key belongs to another user than u, which may be nil. Such a key
-// must never be sent: if u is gone by then, the gateway overwrites the other user's secret key.
+// Taken reports whether an access key belongs to another user than u, which may be nil.
 func Taken(ctx context.Context, store *objectstore.Store, u *admin.User, key rgw.Key) (bool, error) {
 	if find(objectstore.Keys(u), key.Access.Reveal()) != nil {
 		return false, nil

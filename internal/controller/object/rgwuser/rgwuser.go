@@ -30,15 +30,14 @@ func Internal(store *objectstore.Store, id string, u *admin.User) bool {
 	return refusal.IsInternalUser(id) || find(objectstore.Keys(u), store.Admin.AccessKey) != nil
 }
 
-// Create creates a user. It gets a generated key unless user has one.
+// Create creates a user. It gets a generated key unless user.GenerateKey is false.
 func Create(user admin.User) kit.Action {
 	return objectstore.Change{What: "creating user " + user.ID, Run: func(ctx context.Context, store *objectstore.Store) error {
 		return verbatim(user.DisplayName, func(name string) (bool, error) {
 			request := user
 			request.DisplayName = name
 			_, err := store.Admin.CreateUser(ctx, request)
-			// A user can be created only once, so any success counts as stored. The next reconcile corrects the name and the
-			// key.
+			// A user can be created only once, so any success counts as stored. The next reconcile corrects the name.
 			return err == nil, err
 		})
 	}}

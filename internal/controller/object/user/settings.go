@@ -66,9 +66,7 @@ func (s userState) planSettings(user *cephv1.CephObjectStoreUser) (plan kit.Plan
 		want.AccountID = s.account
 		want.UserCaps = add
 		add = ""
-		if len(s.Supplied) > 0 {
-			want.Keys = []admin.UserKeySpec{{AccessKey: s.Supplied[0].Access.Reveal(), SecretKey: s.Supplied[0].Secret.Reveal()}}
-		}
+		want.GenerateKey = new(len(s.Supplied) == 0) // supplied keys follow, because this request would have them in its URL
 
 		// The request also sets the placement, which have must reflect for setPlacement below. The storage class follows in a
 		// request of its own, whose form depends on the gateway's version.

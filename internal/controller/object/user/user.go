@@ -131,7 +131,8 @@ func (c users) Observe(ctx context.Context, user *cephv1.CephObjectStoreUser, cl
 	if observed.login, err = c.observeLogin(ctx, user, store, user.Name, user.SecretName(), user.Spec.KeyOverlap); err != nil {
 		return observed, err
 	}
-	if err := c.observeOwner(ctx, user, cluster, store, &observed); err != nil {
+	observed.ProviderOwnsAdmin = store.Object.Spec.IsExternal() || cluster.External()
+	if err := c.observeOwner(ctx, user, store, &observed); err != nil {
 		return observed, err
 	}
 	if observed.conflict != "" {
@@ -219,9 +220,7 @@ func (s userState) conflictHint(user *cephv1.CephObjectStoreUser) string {
 
 // observeOwner decides whether the RGW user is the object's. As with Rook, an object in the store's
 // own namespace adopts a user that was created by hand, unless the store or its cluster belongs to someone else.
-func (c users) observeOwner(
-	ctx context.Context, user *cephv1.CephObjectStoreUser, cluster access.Cluster, store *objectstore.Store, observed *userState,
-) (err error) {
+func (c users) observeOwner(ctx context.Context, user *cephv1.CephObjectStoreUser, store *objectstore.Store, observed *userState) (err error) {
 	newWithReservedName := refusal.UserName(user.Name) != nil && !established(user)
 	if rgwuser.Internal(store, user.Name, observed.User) || newWithReservedName {
 		observed.conflict = "the name is reserved for users that the operator or Ceph creates"
@@ -232,8 +231,7 @@ func (c users) observeOwner(
 	}
 
 	createdForAnother := strings.HasSuffix(observed.User.Email, markerDomain)
-	external := store.Object.Spec.IsExternal() || cluster.External()
-	mayAdopt := established(user) || (user.Namespace == store.Object.Namespace && !external)
+	mayAdopt := established(user) || (user.Namespace == store.Object.Namespace && !observed.ProviderOwnsAdmin)
 	if createdForAnother || !mayAdopt {
 		observed.conflict = "the store already has a user " + user.Name + " that was not created for this object"
 		if createdForAnother {
