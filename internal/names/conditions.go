@@ -154,7 +154,7 @@ const (
 	// +on=CephCluster +polarity=healthy +see=operations/key-rotation.md
 	ConditionCephxKeysRotated = "CephxKeysRotated"
 
-	// ConditionBackupCurrent is present while scheduled backups are on, and False if the latest is missing or stale.
+	// ConditionBackupCurrent is present while scheduled backups are on, and False if the latest is missing, stale or inside this cluster.
 	// +on=CephCluster +polarity=healthy +see=operations/backup.md#back-up-on-a-schedule
 	ConditionBackupCurrent = "BackupCurrent"
 

@@ -14,7 +14,7 @@ import (
 )
 
 // backups follows the first half of docs/operations/backup.md. The claim's bucket plays the one outside the cluster, under
-// a name that the operator does not recognize.
+// an address that the operator does not recognize.
 func (l *lostKubernetes) backups(t *testing.T) {
 	verify := func(file, pattern string) {
 		t.Helper()
@@ -37,7 +37,7 @@ func (l *lostKubernetes) backups(t *testing.T) {
 		kubectl("get service rook-ceph-rgw-store -o jsonpath={.spec.ports[0].targetPort}"))
 	claim := tenants{cluster: l.cluster, t: t}.env("default", "bucket")
 	settings := l.toolboxScript(t, claim+`printf '%s\n' AWS_ACCESS_KEY_ID=$id AWS_SECRET_ACCESS_KEY=$secret bucket=$BUCKET_NAME`) +
-		"endpoint=http://outside.rook-ceph.svc\n"
+		"endpoint=http://" + kubectl("get service outside -o jsonpath={.spec.clusterIP}") + "\n"
 	noError(t, os.WriteFile(l.sh.dir+"/s3.env", []byte(settings), 0o600))
 	l.sh.run(t, guide.Backup.Section(t, "Back up on a schedule")...)
 	const condition = `{.status.conditions[?(@.type=="BackupCurrent")]`

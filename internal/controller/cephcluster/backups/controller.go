@@ -19,6 +19,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -40,6 +41,8 @@ const (
 	ReasonWritten         = "BackupWritten"
 	ReasonFailed          = "BackupFailed"
 	ReasonInvalidSettings = "InvalidBackupSettings"
+	// ReasonInsideCluster means that backups are written, but would be lost with this Kubernetes cluster.
+	ReasonInsideCluster = "BackupInsideCluster"
 )
 
 // poll is how often changes are looked for, and the shortest time between two backups or attempts.
@@ -101,6 +104,8 @@ type Observed struct {
 	// Fingerprint is that of the current state. A backup is due if it differs from Latest.Fingerprint.
 	Fingerprint string
 	Target      target
+	// InsideCluster means that pods of this Kubernetes cluster serve Target.
+	InsideCluster bool
 	// Latest is zero if there has been no backup.
 	Latest latest
 	// Sources holds the ConfigMap that Latest was read from, so that a plan from a stale read is not carried out.
@@ -141,6 +146,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, kit.Waiting(invalidSettings(secretName, problem))
 	}
 
+	observed.InsideCluster, err = c.isInsideCluster(ctx, observed.Target)
+	if err != nil {
+		return Observed{}, err
+	}
+
 	var stored *corev1.ConfigMap
 	observed.Latest, stored, err = latestRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace)
 	if err != nil {
@@ -176,6 +186,23 @@ func (c *Controller) ownStore(ctx context.Context, namespace string, destination
 		}
 	}
 	return "", nil
+}
+
+// isInsideCluster reports whether the target's host names a Service that selects pods. One without a selector leads elsewhere.
+func (c *Controller) isInsideCluster(ctx context.Context, destination target) (bool, error) {
+	key, possible := destination.service(c.Operator.Namespace)
+	if !possible {
+		return false, nil
+	}
+
+	service, err := kube.Lookup[corev1.Service](ctx, c.Live, key)
+	if !apierrors.IsForbidden(err) {
+		return service != nil && len(service.Spec.Selector) > 0, err
+	}
+
+	// The operator may read Services only in its own namespaces. Elsewhere, the namespace tells minio.storage from nas.lan.
+	namespaces, err := kube.List(ctx, c.Live, &corev1.NamespaceList{}, client.MatchingLabels{corev1.LabelMetadataName: key.Namespace})
+	return err == nil && len(namespaces.Items) > 0, err
 }
 
 // fingerprint hashes the settings, the specs, the mons, the OSDs' UUIDs, the operator's Secrets and the progress of a key rotation.
@@ -215,10 +242,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	isCurrent := age < observed.Target.Interval && observed.Fingerprint == observed.Latest.Fingerprint
 	// Even an outdated backup is not replaced before poll has passed, so that a burst of changes causes few backups.
 	if age < poll || isCurrent {
-		return kit.Plan{Next: poll, Conditions: []kit.Condition{{
-			Type: names.ConditionBackupCurrent, Status: metav1.ConditionTrue, Reason: ReasonWritten,
-			Message: "Secrets in other namespaces, such as volumes' passphrases, are not backed up; the latest backup is " + observed.Latest.URL,
-		}}}
+		return kit.Plan{Next: poll, Conditions: []kit.Condition{writtenCondition(cl, observed)}}
 	}
 
 	// With the fsid and the time in its name, a backup replaces neither an earlier one nor that of another cluster.
@@ -231,6 +255,22 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Data: latestRecord.Data(next),
 		}},
 	}}
+}
+
+// writtenCondition returns BackupCurrent for a recent backup. A backup inside the cluster is still written, because it helps
+// after a deletion by mistake, but it does not count as current.
+func writtenCondition(cl *cephv1.CephCluster, observed Observed) kit.Condition {
+	if observed.InsideCluster {
+		return kit.Condition{
+			Type: names.ConditionBackupCurrent, Status: metav1.ConditionFalse, Reason: ReasonInsideCluster,
+			Message: observed.Target.Host + " is a Service of this Kubernetes cluster, so the backups would be lost with it; the latest is " + observed.Latest.URL,
+			Hint:    "set the endpoint in Secret " + cl.Spec.Backup.SecretName + " to an S3 service outside the cluster",
+		}
+	}
+	return kit.Condition{
+		Type: names.ConditionBackupCurrent, Status: metav1.ConditionTrue, Reason: ReasonWritten,
+		Message: "Secrets in other namespaces, such as volumes' passphrases, are not backed up; the latest backup is " + observed.Latest.URL,
+	}
 }
 
 // Teardown implements kit.Controller. Backups outlive their cluster.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
@@ -103,4 +105,17 @@ func (t target) servedBy(store *cephv1.CephObjectStore, services []corev1.Servic
 	isShortName := strings.HasPrefix(service+".", t.Host+".") // NAME, NAME.NAMESPACE or NAME.NAMESPACE.svc
 	isQualifiedName := strings.HasPrefix(t.Host, service+".") // followed by the cluster's domain
 	return slices.Contains(hosts, t.Host) || isShortName || isQualifiedName
+}
+
+// serviceHost matches the names under which a pod finds a Service: NAME, NAME.NAMESPACE, and NAME.NAMESPACE.svc with any
+// cluster domain. Before the last form may come the name of one of the Service's pods.
+var serviceHost = regexp.MustCompile(`^([a-z0-9-]+)(?:\.([a-z0-9-]{1,63}))?$|([a-z0-9-]+)\.([a-z0-9-]{1,63})\.svc(?:\.|$)`)
+
+// service returns the Service that the host would name for a pod in the given namespace, and whether it can name one at all.
+func (t target) service(namespace string) (kit.Key, bool) {
+	match := serviceHost.FindStringSubmatch(t.Host)
+	if match == nil {
+		return kit.Key{}, false
+	}
+	return kit.Key{Name: cmp.Or(match[1], match[3]), Namespace: cmp.Or(match[2], match[4], namespace)}, true
 }
