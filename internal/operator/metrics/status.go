@@ -122,14 +122,14 @@ func gauge(d *prometheus.Desc, value int64, labels ...string) prometheus.Metric 
 // collect sends the series of one resource and returns its state.
 func (s *Status) collect(out chan<- prometheus.Metric, kind string, obj kit.Object) string {
 	conditions := conditionsOf(obj)
-	state, reason := stateOf(conditions)
+	state, reason := stateOf(obj, conditions)
 	if state == blocked {
 		out <- gauge(blockedMetric, 1, obj.GetNamespace(), kind, obj.GetName(), reason)
 	}
 	if at, reason := rolloutProgress(resultsOf(obj, conditions)); !at.IsZero() {
 		out <- gauge(rolloutMetric, at.Unix(), obj.GetNamespace(), kind, obj.GetName(), reason)
 	}
-	if c := copies.Alarm(conditions, time.Now()); c != nil {
+	if c := copies.Alarm(obj, conditions, time.Now()); c != nil {
 		out <- gauge(mirrorMetric, 1, obj.GetNamespace(), kind, obj.GetName(), string(c.Reason))
 	}
 	if cluster, ok := obj.(*cephv1.CephCluster); ok {
@@ -232,7 +232,7 @@ const (
 
 // stateOf derives the label "state" from a resource's conditions. blocked means that someone has to act, and only that state
 // has a reason.
-func stateOf(conditions []cephv1.Condition) (state, reason string) {
+func stateOf(obj kit.Object, conditions []cephv1.Condition) (state, reason string) {
 	if deletion := cephv1.FindCondition(conditions, names.ConditionDeletionIsBlocked); deletion != nil && deletion.Status == corev1.ConditionTrue {
 		return blocked, string(deletion.Reason)
 	}
@@ -246,7 +246,7 @@ func stateOf(conditions []cephv1.Condition) (state, reason string) {
 	switch {
 	case readiness.Status == corev1.ConditionTrue:
 		// A resource that works still needs attention if its mirror has a problem, or its certificate expires soon.
-		if alarm := copies.Alarm(conditions, time.Now()); alarm != nil {
+		if alarm := copies.Alarm(obj, conditions, time.Now()); alarm != nil {
 			return blocked, string(alarm.Reason)
 		}
 		if expiring := cephv1.FindCondition(conditions, names.ConditionCertificateExpiring); expiring != nil && expiring.Status == corev1.ConditionTrue {

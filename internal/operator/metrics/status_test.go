@@ -55,7 +55,7 @@ func TestStates(t *testing.T) {
 		{conditions: "Ready/False/UpgradeOrder Progressing/False/Stalled", wantState: progressing},
 		{conditions: "Ready/False/DaemonNotRecovered Progressing/False/x", wantState: progressing, wantProgress: 100},
 	} {
-		state, _ := stateOf(conditions(c.conditions))
+		state, _ := stateOf(&cephv1.CephFilesystem{}, conditions(c.conditions))
 		at, _ := rolloutProgress(resultsOf(&cephv1.CephFilesystem{}, conditions(c.conditions)))
 		if state != c.wantState || max(at.Unix(), 0) != c.wantProgress {
 			t.Errorf("%q: the state is %s with progress at %v, want %s and second %d", c.conditions, state, at, c.wantState, c.wantProgress)

@@ -14,7 +14,6 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/copies"
@@ -90,10 +89,7 @@ func (r *Report) addIfNotTrue(name string, conditions []cephv1.Condition, condit
 
 // addProtectionProblems adds what keeps the data of a resource from counting as protected.
 func (r *Report) addProtectionProblems(name string, obj client.Object, conditions []cephv1.Condition) {
-	if kube.Skipped(obj) {
-		r.Problems = append(r.Problems, drProblem{name, copies.ReasonNotChecked, "its status is not updated while it has the label " + names.DoNotReconcileLabel})
-	}
-	for _, c := range copies.Unprotected(conditions) {
+	for _, c := range copies.Unprotected(obj, conditions) {
 		r.addProblem(name, c)
 	}
 }

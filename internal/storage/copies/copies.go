@@ -14,6 +14,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -139,7 +140,9 @@ func CheckDisabled() kit.Condition {
 // Unprotected returns the conditions of a resource that keep its data from counting as protected: those that are False or,
 // if none is, those that are Unknown. Beside a False condition, an Unknown one is only its consequence, as when the
 // copies cannot be checked because the peer is unreachable.
-func Unprotected(conditions []cephv1.Condition) []cephv1.Condition {
+//
+// The conditions of a resource with the do-not-reconcile label are not updated, so a False one that says this comes first.
+func Unprotected(obj kit.Object, conditions []cephv1.Condition) []cephv1.Condition {
 	byStatus := map[corev1.ConditionStatus][]cephv1.Condition{}
 	for _, conditionType := range []cephv1.ConditionType{names.ConditionMirroringReady, names.ConditionMirroringHealthy, names.ConditionSynced} {
 		if c := cephv1.FindCondition(conditions, conditionType); c != nil {
@@ -147,16 +150,25 @@ func Unprotected(conditions []cephv1.Condition) []cephv1.Condition {
 		}
 	}
 
-	if failed := byStatus[corev1.ConditionFalse]; len(failed) > 0 {
-		return failed
+	problems := byStatus[corev1.ConditionFalse]
+	if len(problems) == 0 {
+		problems = byStatus[corev1.ConditionUnknown]
 	}
-	return byStatus[corev1.ConditionUnknown]
+
+	isCopied := len(byStatus) > 0
+	if isCopied && kube.Skipped(obj) {
+		problems = slices.Insert(problems, 0, cephv1.Condition{
+			Type: names.ConditionMirroringHealthy, Status: corev1.ConditionFalse, Reason: ReasonNotChecked,
+			Message: "its status is not updated while it has the label " + names.DoNotReconcileLabel,
+		})
+	}
+	return problems
 }
 
 // Alarm returns the first condition of Unprotected that needs someone to act, or nil. A first copy that is making
 // progress needs nobody, and neither does a check that the user has turned off.
-func Alarm(conditions []cephv1.Condition, now time.Time) *cephv1.Condition {
-	for _, condition := range Unprotected(conditions) {
+func Alarm(obj kit.Object, conditions []cephv1.Condition, now time.Time) *cephv1.Condition {
+	for _, condition := range Unprotected(obj, conditions) {
 		// The message has the progress, and LastHeartbeatTime changes only with the message. So it is the time of the last progress.
 		advancing := condition.Reason == ReasonInitialSync && now.Sub(condition.LastHeartbeatTime.Time) < initialSyncPatience
 		if condition.Status == corev1.ConditionFalse && !advancing {

@@ -77,10 +77,24 @@ func TestUnprotectedAndAlarm(t *testing.T) {
 		"a first copy advances":     {conditions: []cephv1.Condition{linked, advancing}, wantUnprotected: 1},
 		"a first copy is stuck":     {conditions: []cephv1.Condition{stuck}, wantUnprotected: 1, wantAlarm: true},
 	} {
-		unprotected := len(Unprotected(c.conditions))
-		alarm := Alarm(c.conditions, now) != nil
+		unprotected := len(Unprotected(&cephv1.CephBlockPool{}, c.conditions))
+		alarm := Alarm(&cephv1.CephBlockPool{}, c.conditions, now) != nil
 		if unprotected != c.wantUnprotected || alarm != c.wantAlarm {
 			t.Errorf("%s: %d conditions and alarm %v, want %d and %v", name, unprotected, alarm, c.wantUnprotected, c.wantAlarm)
+		}
+	}
+}
+
+func TestSkippedResourceRaisesAlarm(t *testing.T) {
+	pool := &cephv1.CephBlockPool{Labels: map[string]string{names.DoNotReconcileLabel: ""}}
+	for conditionType, want := range map[cephv1.ConditionType]bool{
+		names.ConditionMirroringHealthy: true,
+		names.ConditionSynced:           true,
+		names.ConditionReady:            false, // nothing is copied
+	} {
+		alarm := Alarm(pool, []cephv1.Condition{{Type: conditionType, Status: "True"}}, time.Now())
+		if got := alarm != nil; got != want {
+			t.Errorf("with %s, Alarm = %v, want an alarm: %t", conditionType, alarm, want)
 		}
 	}
 }
