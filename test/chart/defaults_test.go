@@ -91,6 +91,16 @@ func TestDefaultsOfPoolsAndClasses(t *testing.T) {
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-name`)
 }
 
+func TestIngressFollowsTheDashboardWithoutSSL(t *testing.T) {
+	const values = `cephClusterSpec: {dashboard: {ssl: null}}, ingress: {dashboard: {host: {name: a.test}}}`
+	expect(t, render(t, cluster, "{"+values+"}"), `
+		CephCluster/rook-ceph .spec.dashboard.ssl true
+		Ingress/rook-ceph-dashboard ..port.name https-dashboard`)
+	expect(t, render(t, cluster, "{"+values+", "+fromRook+"}"), `
+		CephCluster/rook-ceph .spec.dashboard.ssl false
+		Ingress/rook-ceph-dashboard ..port.name http-dashboard`)
+}
+
 func TestOperatorIsScrapedWherePrometheusIs(t *testing.T) {
 	const prometheus = "--api-versions=monitoring.coreos.com/v1/ServiceMonitor"
 	expect(t, render(t, operator, "", noCRDs, prometheus), "ServiceMonitor/rook-ceph-operator .kind ServiceMonitor")

@@ -13,6 +13,7 @@
 {{- end }}
 {{- include "rook-ceph-cluster.defaultStorage" . }}
 {{- include "rook-ceph-cluster.defaultDataPools" . }}
+{{- include "rook-ceph-cluster.defaultDashboard" . }}
 {{- if and ($v.networkPolicy).enabled (not $v.networkPolicy.nodeCIDRs) }}
 {{- include "castellan.refuse" (list . "networkPolicy.nodeCIDRs is empty, so the policy would cut off every mounted volume: list the address ranges of the nodes") }}
 {{- end }}

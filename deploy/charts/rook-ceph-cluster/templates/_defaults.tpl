@@ -39,3 +39,11 @@ redundancy while a node is drained. A pool's layout cannot be changed, so Rook's
 {{- end -}}
 {{- end -}}
 {{- end }}
+
+{{/* Sets dashboard.ssl if the values have removed it, because the dashboard's Ingress or route must name the right port. */}}
+{{- define "rook-ceph-cluster.defaultDashboard" -}}
+{{- $dashboard := (.Values.cephClusterSpec).dashboard | default dict -}}
+{{- if and $dashboard.enabled (not (hasKey $dashboard "ssl")) -}}
+{{- $_ := set $dashboard "ssl" (not (include "rook-ceph-cluster.hasRookDefaults" .)) -}}
+{{- end -}}
+{{- end }}
