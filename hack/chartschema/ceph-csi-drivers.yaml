@@ -1,7 +1,7 @@
 # Matches the values that are refused if they have the wrong type, because dropping them could delete a resource.
 essential: ^(drivers(\.\w+(\.name)?)?|(cephConnections|clientProfile\w*s)(\[\d+\](\.name)?)?)$
 # Matches the unknown keys that are refused, because ignoring them could leave volumes unprotected.
-guarded: (?i)\.encrypt
+guarded: (?i)\.en?c(ry|ri|rp|yr)
 definitions:
   labels: {"*": string}
   reference: {name: string}

@@ -2,7 +2,7 @@
 # a resource or select other disks. Rook's chart or the API server rejects them as well.
 essential: ^(cephClusterSpec.*|configOverride|ceph\w+(Pool|System|Store|Realm|Group|Zone|User)s(\[\d+\](\.name|\.spec.*|\.storageClass\.(reclaimPolicy|parameters.*))?)?|networkPolicy\..*)$
 # Matches the unknown keys that are refused, because ignoring them could format a disk, lose data or leave it unprotected.
-guarded: (?i)\b(storage|storageClass|security|connections)\b|VolumeSnapshotClass\.|^networkPolicy|encrypt|reclaim|preserve|device(Path)?Filter|useAll
+guarded: '(?i)\b(storage|storageClass|security|connections|nodes|devices)\b|VolumeSnapshotClass\.|^networkPolicy|"(osd|all)": "nodeAffinity"|en?c(ry|ri|rp|yr)|reclaim|preserve|device(Path)?Filter|useAll'
 definitions:
   labels: {"*": string}
   metadata: &metadata {labels: $labels, annotations: $labels}

@@ -118,8 +118,8 @@ const (
 	DefaultImageAnnotation = Prefix + "default-image"
 
 	// ChartDefaultsAnnotation marks a cluster that the chart created with Castellan's defaults. A cluster without it keeps
-	// Rook's, and an admission policy refuses to add it later.
-	// +on=CephCluster +setBy=chart
+	// Rook's, and an admission policy refuses to add or remove it later.
+	// +on=CephCluster, CephObjectStore +setBy=chart
 	ChartDefaultsAnnotation = Prefix + "chart-defaults"
 
 	// MigrationAnnotation marks the operator's settings while the chart's values still have the temporary section

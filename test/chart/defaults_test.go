@@ -19,6 +19,7 @@ func TestOnlySelectedDisksAreUsed(t *testing.T) {
 		{storage: listedDisks, wantFlags: "/"},
 		{storage: `{deviceFilter: sdb}`, wantFlags: "true/"},
 		{storage: `{deviceFilter: sdb, nodes: [{name: a}]}`, wantFlags: "/"},
+		{storage: `{deviceFilter: sdb, nodes: []}`, wantFlags: "/"},
 		{storage: `{useAllDevices: true}`, wantFlags: "true/true"},
 		{storage: `{useAllDevices: "false"}`, wantFlags: "/false"},
 		{storage: `{storageClassDeviceSets: [{name: a, count: 3}]}`, wantFlags: "/"},
@@ -47,20 +48,24 @@ func TestValuesThatSelectNoDiskAreRefused(t *testing.T) {
 
 func TestDangerousMisspellingsAreRefused(t *testing.T) {
 	for values, key := range map[string]string{
-		`cephClusterSpec: {storage: {devicefilter: sdb}}`:                                       "storage.devicefilter",
-		`storage: {nodes: [{name: a}]}`:                                                         "storage",
-		`cephClusterSpec: {storge: {deviceFilter: sdb}}`:                                        "storge",
-		`cephClusterSpec: {storage: {encryptedDevice: true}}`:                                   "storage.encryptedDevice",
-		`cephClusterSpec: {storage: {storageClassDeviceSets: [{name: a, encrypt: true}]}}`:      "encrypt",
-		`cephClusterSpec: {network: {connections: {encryption: {enable: true}}}}`:               "encryption.enable",
-		`cephClusterSpec: {netwrok: {connections: {requireMsgr2: true}}}`:                       "netwrok",
-		`cephClusterSpec: {kms: {tokenSecretName: a}}`:                                          "kms",
-		`cephBlockPools: [{name: a, storageClass: {reclaimpolicy: Retain}}]`:                    "reclaimpolicy",
-		`cephBlockPools: [{name: a, reclaimPolicy: Retain}]`:                                    "reclaimPolicy",
-		`cephBlockPools: [{name: a, storageClass: {enabled: true, parameters: {encrypt: "y"}}}]`: "encrypt",
-		`cephFileSystems: [{name: a, spec: {preserveFileSystemOnDelete: true}}]`:                "preserveFileSystemOnDelete",
-		`cephBlockPoolsVolumeSnapshotClass: {deletionpolicy: Retain}`:                           "deletionpolicy",
-		`networkPolicy: {enable: true}`:                                                         "networkPolicy.enable",
+		`cephClusterSpec: {storage: {devicefilter: sdb}}`:                                             "storage.devicefilter",
+		`storage: {nodes: [{name: a}]}`:                                                               "storage",
+		`cephClusterSpec: {storge: {deviceFilter: sdb}}`:                                              "storge",
+		`cephClusterSpec: {storage: {encryptedDevice: true}}`:                                         "storage.encryptedDevice",
+		`cephClusterSpec: {storage: {storageClassDeviceSets: [{name: a, encrypt: true}]}}`:            "encrypt",
+		`cephClusterSpec: {network: {connections: {encryption: {enable: true}}}}`:                     "encryption.enable",
+		`cephClusterSpec: {netwrok: {connections: {requireMsgr2: true}}}`:                             "netwrok",
+		`cephClusterSpec: {kms: {tokenSecretName: a}}`:                                                "kms",
+		`cephBlockPools: [{name: a, storageClass: {reclaimpolicy: Retain}}]`:                          "reclaimpolicy",
+		`cephBlockPools: [{name: a, reclaimPolicy: Retain}]`:                                          "reclaimPolicy",
+		`cephBlockPools: [{name: a, storageClass: {enabled: true, parameters: {encrypt: "y"}}}]`:      "encrypt",
+		`cephFileSystems: [{name: a, spec: {preserveFileSystemOnDelete: true}}]`:                      "preserveFileSystemOnDelete",
+		`cephBlockPoolsVolumeSnapshotClass: {deletionpolicy: Retain}`:                                 "deletionpolicy",
+		`cephClusterSpec: {storag: {nodes: [{name: a}]}}`:                                             "storag",
+		`cephClusterSpec: {placment: {osd: {nodeAffinity: {a: b}}}}`:                                  "placment",
+		`cephClusterSpec: {network: {conections: {encription: {enabled: true}}}}`:                     "conections",
+		`cephBlockPools: [{name: a, storageClass: {enabled: true, parameters: {encrpyted: "true"}}}]`: "encrpyted",
+		`networkPolicy: {enable: true}`:                                                               "networkPolicy.enable",
 	} {
 		_, err := template(t, cluster, values)
 		wantError(t, err, key+" has no effect", "keeps what runs")
@@ -89,6 +94,10 @@ func TestDefaultsOfPoolsAndClasses(t *testing.T) {
 		CephObjectStore/ceph-objectstore .spec.dataPool {"erasureCoded":{"codingChunks":1,"dataChunks":2},"failureDomain":"host"}
 		StorageClass/ceph-block .parameters.imageFeatures layering
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-name`)
+
+	// In a store of the user's, such a pool has counted as unset.
+	const ownStore = `cephObjectStores: [{name: own, spec: {metadataPool: {replicated: {size: 3}}, dataPool: {failureDomain: host}}}]`
+	expect(t, render(t, cluster, "{"+ownStore+", "+fromRook+"}"), `CephObjectStore/own .spec.dataPool {"failureDomain":"host"}`)
 }
 
 func TestIngressFollowsTheDashboardWithoutSSL(t *testing.T) {
@@ -121,19 +130,22 @@ func (a api) keepsDefaults(t *testing.T) {
 	stored := func() []*unstructured.Unstructured {
 		return append(a.list(t, "ceph.rook.io/v1", "CephCluster"), a.list(t, "ceph.rook.io/v1", "CephObjectStore")...)
 	}
-	// sync does what Argo CD would do to the CephCluster.
-	sync := func(values string) error {
-		rendered := render(t, cluster, "{"+common+values+"}", ownDisks, "--namespace="+a.namespace, "--show-only=templates/cephcluster.yaml")[0]
+	// sync does what Argo CD would do to the resource of one template.
+	sync := func(file, values string) error {
+		rendered := render(t, cluster, "{"+common+values+"}", ownDisks, "--namespace="+a.namespace, "--show-only=templates/"+file)[0]
 		return a.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(rendered), client.FieldOwner("helm"), client.ForceOwnership, client.DryRunAll)
 	}
-	// The API server takes a moment to enforce a new policy.
-	expectRefusal := func(values, advice string) {
+	expectOnly := func(accepted, refused, advice string) {
 		t.Helper()
-		err := sync(values)
-		for deadline := time.Now().Add(30 * time.Second); err == nil && time.Now().Before(deadline); {
-			err = sync(values)
+		for _, file := range []string{"cephcluster.yaml", "object.yaml"} {
+			// The API server takes a moment to enforce a new policy.
+			err := sync(file, refused)
+			for deadline := time.Now().Add(30 * time.Second); err == nil && time.Now().Before(deadline); {
+				err = sync(file, refused)
+			}
+			wantError(t, err, advice)
+			must(t, sync(file, accepted))
 		}
-		wantError(t, err, advice)
 	}
 
 	a.install(t, cluster, "{"+common+fromRook+"}", ownDisks)
@@ -141,8 +153,7 @@ func (a api) keepsDefaults(t *testing.T) {
 	expect(t, stored(), strings.ReplaceAll(`
 		CephCluster/NAME .spec.storage['useAllNodes','useAllDevices'] true true
 		CephObjectStore/ceph-objectstore .spec.dataPool.erasureCoded.codingChunks 1`, "NAME", a.namespace))
-	expectRefusal("", `add "rookDefaults: v1.20"`)
-	must(t, sync(fromRook))
+	expectOnly(fromRook, "", `add "rookDefaults: v1.20"`)
 	a.uninstall(t, cluster)
 
 	a.install(t, cluster, "{"+common+"}", ownDisks)
@@ -150,7 +161,6 @@ func (a api) keepsDefaults(t *testing.T) {
 	expect(t, stored(), strings.ReplaceAll(`
 		CephCluster/NAME .spec.storage['useAllNodes','useAllDevices']
 		CephObjectStore/ceph-objectstore .spec.dataPool.replicated.size 3`, "NAME", a.namespace))
-	expectRefusal(fromRook, "remove rookDefaults")
-	must(t, sync(""))
+	expectOnly("", fromRook, "remove rookDefaults")
 	a.uninstall(t, cluster)
 }

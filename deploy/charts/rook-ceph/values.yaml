@@ -169,10 +169,10 @@ csi:
   # ceph-csi v3.18 is reported to need an x86-64-v3 CPU. For older ones, use the tag v3.18.2-rocky9.
   cephcsi: {repository: quay.io/cephcsi/cephcsi, tag: v3.18.1}
   registrar: {repository: registry.k8s.io/sig-storage/csi-node-driver-registrar, tag: v2.18.0}
-  provisioner: {repository: registry.k8s.io/sig-storage/csi-provisioner, tag: v6.3.0}
-  snapshotter: {repository: registry.k8s.io/sig-storage/csi-snapshotter, tag: v8.6.0}
-  attacher: {repository: registry.k8s.io/sig-storage/csi-attacher, tag: v4.13.0}
-  resizer: {repository: registry.k8s.io/sig-storage/csi-resizer, tag: v2.2.1}
+  provisioner: {repository: registry.k8s.io/sig-storage/csi-provisioner, tag: v6.4.1}
+  snapshotter: {repository: registry.k8s.io/sig-storage/csi-snapshotter, tag: v8.7.1}
+  attacher: {repository: registry.k8s.io/sig-storage/csi-attacher, tag: v4.13.1}
+  resizer: {repository: registry.k8s.io/sig-storage/csi-resizer, tag: v2.3.1}
   csiAddons: {repository: quay.io/csiaddons/k8s-sidecar, tag: v0.15.1}
   # Scrapes the drivers that set "liveness".
   serviceMonitor:

@@ -75,6 +75,20 @@ func TestOpenExportKeepsServing(t *testing.T) {
 	)
 }
 
+func TestRemovingClientsDoesNotWidenAnExportForEveryone(t *testing.T) {
+	for _, limited := range []cephv1.NFSExportClients{{Access: "RO"}, {Squash: "all"}} {
+		limited.Addresses = []string{everyone}
+		n := myNFS(exporting("/a"), func(n *nfs) { n.Spec.Exports[0].Clients = []cephv1.NFSExportClients{limited} })
+		play(t,
+			childtest.Create(n),
+			ready(n),
+			setClients(n, 0),
+			childtest.Expect(n, "Ready", kit.ReasonInvalidSpec, "spec.exports[0].clients"),
+			childtest.Sent("nfs export apply", 1),
+		)
+	}
+}
+
 func TestKerberosExportIsNotOpenedWithoutClients(t *testing.T) {
 	n := myNFS(exporting("/a"), kerberos(cephv1.KerberosSpec{DomainName: "example.com"}), func(n *nfs) { n.Spec.Exports[0].Clients = nil })
 	play(t,

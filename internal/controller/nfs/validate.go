@@ -122,7 +122,9 @@ func convertExport(nfs *cephv1.CephNFS, entry cephv1.NFSExport, served ganesha.E
 		}
 	}
 
-	alreadyOpen := trustsClients(served) && len(served.Clients) == 0
+	gainsWrites := served.Access == "RO" && export.Access != "RO"
+	losesSquash := served.Squash != "none" && export.Squash != served.Squash
+	alreadyOpen := trustsClients(served) && len(served.Clients) == 0 && !gainsWrites && !losesSquash
 	needsClients := trustsClients(export) && !alreadyOpen
 	if len(entry.Clients) == 0 && !needsClients {
 		return export

@@ -2,18 +2,22 @@ package selection
 
 import (
 	"fmt"
-	"strings"
+	"regexp"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/validate"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
 
+// encryptionKey matches a key that begins like "encrypt", also with the usual slips of the hand.
+var encryptionKey = regexp.MustCompile(`(?i)en?c(ry|ri|rp|yr)|crypt`)
+
 // doubtAbout returns wire.Selection.Doubt: the mistake in spec.storage that Rook ignores, although a disk would be
 // formatted against the user's evident intent. It is empty if there is none.
 func doubtAbout(storage *cephv1.StorageScopeSpec) string {
 	if storage.UseAllNodes && len(storage.Nodes) > 0 {
-		return "spec.storage.useAllNodes overrides spec.storage.nodes, with its disks and settings; set useAllNodes to false, or remove nodes"
+		return "spec.storage.useAllNodes overrides spec.storage.nodes, with its disks and settings; set useAllNodes to false to use that list. " +
+			"Remove the list only if the selected disks of every node may be formatted"
 	}
 
 	configs := configsOf(storage.Config, storage.Devices)
@@ -22,7 +26,7 @@ func doubtAbout(storage *cephv1.StorageScopeSpec) string {
 	}
 	for _, config := range configs {
 		for _, key := range validate.Keys(config) {
-			looksLikeEncryption := strings.Contains(strings.ToLower(key), "cryp") && key != storageconfig.EncryptedDevice
+			looksLikeEncryption := encryptionKey.MatchString(key) && key != storageconfig.EncryptedDevice
 			if looksLikeEncryption && config[key] != "false" {
 				return fmt.Sprintf("the key %.40q of a config in spec.storage has no effect, so OSDs would not be encrypted; "+
 					"write %s, or remove the key", key, storageconfig.EncryptedDevice)

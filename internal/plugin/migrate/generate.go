@@ -377,6 +377,13 @@ func (in *Installation) accountValues(drivers map[string]*csiv1.Driver) object {
 		}
 	}
 
+	// The chart refuses encryption without this list. No volume uses a KMS yet, so the standard Secret is enough.
+	for _, driver := range drivers {
+		if in.driverInput(driver).Spec.Encryption != nil && rbac["secretsClusterWide"] == nil && rbac["nodeSecrets"] == nil {
+			rbac["nodeSecrets"] = []string{"rook-csi-rbd-node"}
+		}
+	}
+
 	pullSecrets := sets.New[string]()
 	for name := range in.usedAccounts("plugin") {
 		for _, secret := range ptr.Deref(in.objectNamed[*corev1.ServiceAccount](in.namespace, name), corev1.ServiceAccount{}).ImagePullSecrets {

@@ -182,7 +182,8 @@ func checkStorage(s *cephv1.StorageScopeSpec, add adder) {
 	checkDevices(s.Devices, "spec.storage.devices", add)
 
 	add(s.UseAllNodes && len(s.Nodes) > 0, "spec.storage.nodes",
-		"useAllNodes overrides it, and no further OSD is created until you set useAllNodes to false or remove this list")
+		"useAllNodes overrides it, and no further OSD is created until you set useAllNodes to false; "+
+			"remove the list instead only if the selected disks of every node may be formatted")
 	listed := map[string]bool{}
 	for i := range s.Nodes {
 		at := fmt.Sprintf("spec.storage.nodes[%d]", i)

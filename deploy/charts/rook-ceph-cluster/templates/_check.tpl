@@ -8,7 +8,7 @@
 {{- $_ := unset $v "rookDefaults" }}
 {{- end }}
 {{- $ceph := include "rook-ceph-cluster.cephImage" . | fromYaml }}
-{{- if and $ceph.default $v.rookDefaults }}
+{{- if and $ceph.default $v.rookDefaults (not (($v.cephClusterSpec).external).enable) }}
 {{- include "castellan.refuse" (list . "rookDefaults needs cephImage.tag: set it to the version that the cluster runs, because Rook would roll out this chart's default, and Ceph cannot be downgraded") }}
 {{- end }}
 {{- include "rook-ceph-cluster.defaultStorage" . }}

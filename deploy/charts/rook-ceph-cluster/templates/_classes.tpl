@@ -55,8 +55,8 @@ for. A lenient class is one for which Rook's chart dropped parameters.
 {{- $parameters := .parameters -}}
 {{- include "rook-ceph-cluster.addParameters" (list .root $parameters $v.parameters) -}}
 {{- range keys $parameters -}}
-{{- if and (regexMatch `(?i)^encrypt(ed|ion)?$` .) (ne . "encrypted") -}}
-{{- include "castellan.refuse" (list $.root (printf "%s: the parameter %s has no effect, so volumes would not be encrypted: the key is encrypted. Removing it keeps what runs" $.key .)) -}}
+{{- if and (regexMatch `(?i)^en?c(ry|ri|rp|yr)` .) (not (hasKey $parameters "encrypted")) -}}
+{{- include "castellan.refuse" (list $.root (printf "%s: the parameter %s has no effect without the parameter encrypted, so volumes would be in plain text. Correct it, or remove it, which keeps what runs. Under Argo CD, also delete an existing class, which deletes no data" $.key .)) -}}
 {{- end -}}
 {{- end -}}
 {{- if and $v.useRookDefaults (include "rook-ceph-cluster.fromRook" (list .root "<1.18")) -}}

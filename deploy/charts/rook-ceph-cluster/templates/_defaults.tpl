@@ -16,7 +16,7 @@
 {{- range append ($storage.nodes | default list) $storage -}}
 {{- $selects = or $selects .useAllDevices .devices .deviceFilter .devicePathFilter -}}
 {{- end -}}
-{{- if and $autoNodes $selects (not $storage.nodes) }}{{ $_ := set $storage "useAllNodes" true }}{{ end -}}
+{{- if and $autoNodes $selects (not (hasKey $storage "nodes")) }}{{ $_ := set $storage "useAllNodes" true }}{{ end -}}
 {{- if and $autoDevices (not $selects) (not $storage.storageClassDeviceSets) (not (.Values.cephClusterSpec.external).enable) -}}
 {{- include "castellan.refuse" (list . "cephClusterSpec.storage selects no disk: list the disks to format in nodes[].devices, or set deviceFilter, storageClassDeviceSets or useAllDevices. For a cluster that exists already, add \"rookDefaults: v1.20\" instead, or the release of Rook that it came from") -}}
 {{- end -}}
@@ -26,16 +26,17 @@
 
 {{/*
 Gives a layout to each object store's data pool that has only a failure domain. With one coding chunk, Ceph writes without
-redundancy while a node is drained. A pool's layout cannot be changed, so Rook's default stays where it was used.
+redundancy while a node is drained. A pool's layout cannot be changed, so Rook's default store keeps Rook's.
 */}}
 {{- define "rook-ceph-cluster.defaultDataPools" -}}
 {{- range .Values.cephObjectStores -}}
 {{- $pool := (.spec).dataPool | default dict -}}
-{{- if or (not $pool.failureDomain) $pool.replicated $pool.erasureCoded -}}
-{{- else if include "rook-ceph-cluster.hasRookDefaults" $ -}}
-{{- $_ := set $pool "erasureCoded" (dict "dataChunks" 2 "codingChunks" 1) -}}
-{{- else -}}
+{{- $ownsPools := and ((.spec).metadataPool).replicated (not (.spec).sharedPools) -}}
+{{- if or (not $ownsPools) (not $pool.failureDomain) $pool.replicated $pool.erasureCoded -}}
+{{- else if not (include "rook-ceph-cluster.hasRookDefaults" $) -}}
 {{- $_ := set $pool "replicated" (dict "size" 3) -}}
+{{- else if eq .name "ceph-objectstore" -}}
+{{- $_ := set $pool "erasureCoded" (dict "dataChunks" 2 "codingChunks" 1) -}}
 {{- end -}}
 {{- end -}}
 {{- end }}
@@ -45,5 +46,12 @@ redundancy while a node is drained. A pool's layout cannot be changed, so Rook's
 {{- $dashboard := (.Values.cephClusterSpec).dashboard | default dict -}}
 {{- if and $dashboard.enabled (not (hasKey $dashboard "ssl")) -}}
 {{- $_ := set $dashboard "ssl" (not (include "rook-ceph-cluster.hasRookDefaults" .)) -}}
+{{- end -}}
+{{- end }}
+
+{{/* Annotates an entry that depends on Castellan's defaults, for the policy castellan-chart-defaults. Takes (list root entry). */}}
+{{- define "rook-ceph-cluster.markDefaults" -}}
+{{- if not (include "rook-ceph-cluster.hasRookDefaults" (first .)) -}}
+{{- $_ := set (last .) "annotations" (set ((last .).annotations | default dict) "castellan.ceph.io/chart-defaults" "castellan") -}}
 {{- end -}}
 {{- end }}

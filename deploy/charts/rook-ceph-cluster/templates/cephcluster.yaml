@@ -4,9 +4,7 @@
 {{- /* Tells _check.tpl that the switch to this chart is done. */}}
 {{- $_ := set $metadata "labels" (set ($metadata.labels | default dict) "castellan.ceph.io/chart" "rook-ceph-cluster") }}
 
-{{- if not (include "rook-ceph-cluster.hasRookDefaults" .) }}
-{{- $_ := set $metadata "annotations" (set ($metadata.annotations | default dict) "castellan.ceph.io/chart-defaults" "castellan") }}
-{{- end }}
+{{- include "rook-ceph-cluster.markDefaults" (list . $metadata) }}
 
 {{- $ceph := include "rook-ceph-cluster.cephImage" . | fromYaml }}
 {{- $version := pick (.Values.cephImage | default dict) "allowUnsupported" "imagePullPolicy" | include "castellan.nonEmpty" | fromYaml }}

@@ -1,5 +1,6 @@
 {{- include "castellan.prepare" . -}}
 {{- range $store := .Values.cephObjectStores }}
+{{- include "rook-ceph-cluster.markDefaults" (list $ .) }}
 {{ include "rook-ceph-cluster.resource" (list $ "CephObjectStore" .) }}
 {{- range $kind, $values := pick . "ingress" "route" }}
 {{- if .enabled }}

@@ -25,7 +25,14 @@
 {{- $monitor := ($v.monitoring).serviceMonitor | default dict }}
 {{- $noMetrics := or (eq (toString $v.operatorMetricsBindAddress) "0") (and $v.useOperatorHostNetwork (not $v.operatorMetricsBindAddress)) }}
 {{- if not (hasKey $monitor "enabled") }}
-{{- $_ := set $monitor "enabled" (and (not $noMetrics) (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/ServiceMonitor")) }}
+{{- $scrape := and (not $noMetrics) (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/ServiceMonitor") }}
+{{- if $scrape }}
+{{- /* Helm would refuse to take over what the user has applied from deploy/monitoring/operator.yaml. */}}
+{{- range list (lookup "monitoring.coreos.com/v1" "ServiceMonitor" .Release.Namespace "rook-ceph-operator") (lookup "v1" "ServiceAccount" .Release.Namespace "castellan-metrics-scraper") }}
+{{- if and . (ne (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) $.Release.Name) }}{{ $scrape = false }}{{ end }}
+{{- end }}
+{{- end }}
+{{- $_ := set $monitor "enabled" $scrape }}
 {{- else if and $monitor.enabled $noMetrics }}
 {{- $_ := unset $v.monitoring "serviceMonitor" }}
 {{- include "castellan.warn" (list . "monitoring.serviceMonitor has no effect: the operator serves no metrics until operatorMetricsBindAddress is an address") }}
