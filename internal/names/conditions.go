@@ -233,7 +233,8 @@ const (
 	ConditionPlacementPending = "PlacementPending"
 
 	// ConditionRedundancyReduced is present while the CRUSH map cannot separate all replicas. It is also present while
-	// a pool has size 1 without requireSafeReplicaSize set to false, or min_size 1 without that in its parameters.
+	// a pool has size 1 without requireSafeReplicaSize set to false, or accepts writes without redundancy and has no min_size in
+	// its parameters. Ceph's default does that with two replicas, and with one coding chunk.
 	// +on=kinds with pools +polarity=problem
 	ConditionRedundancyReduced = "RedundancyReduced"
 

@@ -95,7 +95,7 @@ func useErasureCoding(r *reader) {
 	r.why("cephblockpool/archive", "codingChunks.*values of Helm release")
 	r.expect(inApp+"cat /data/greeting", "hello")
 	r.setValues(clusterValuesFile, r.block("erasureCoded"))
-	r.why("cephblockpool/archive", "No problem found")
+	r.why("cephblockpool/archive", `RedundancyReduced.*two coding chunks`)
 
 	r.removeOwnPool("archive")
 }

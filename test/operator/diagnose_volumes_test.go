@@ -152,7 +152,7 @@ func TestVolumeFaults(t *testing.T) {
 	w := newWorld(t)
 	w.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}
 ---
-{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: ec, namespace: rook-ceph}, spec: {erasureCoded: {dataChunks: 2, codingChunks: 1}}}
+{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: ec, namespace: rook-ceph}, spec: {erasureCoded: {dataChunks: 2, codingChunks: 1}, parameters: {min_size: "2"}}}
 ---
 {apiVersion: ceph.rook.io/v1, kind: CephFilesystem, metadata: {name: myfs, namespace: rook-ceph},
   spec: {metadataPool: {replicated: {size: 3}}, dataPools: [{replicated: {size: 3}}], metadataServer: {activeCount: 1}}}`)

@@ -221,12 +221,7 @@ func TestTwoReplicasAreReportedUntilAccepted(t *testing.T) {
 	const size2 = "replicated: {size: 2}"
 	p := blockPool("p", size3)
 	warned := childtest.Expect(p, names.ConditionRedundancyReduced, "TooFewFailureDomains", "single copy", `parameters.min_size to "1"`)
-	notWarned := childtest.Verify(p, func(p *cephv1.CephBlockPool) error {
-		if c := meta.FindStatusCondition(kube.Conditions(p), names.ConditionRedundancyReduced); c != nil {
-			return fmt.Errorf("want no warning, got %q", c.Message)
-		}
-		return nil
-	})
+	notWarned := keepsRedundancy(p)
 
 	play(t,
 		childtest.Create(p),
@@ -248,6 +243,37 @@ func TestTwoReplicasAreReportedUntilAccepted(t *testing.T) {
 		poolHas("p", "min_size=2"),
 		notWarned,
 	)
+}
+
+// A pool with one coding chunk cannot get another, so the report must leave it Ready, and must not change its min_size.
+func TestOneCodingChunkIsReportedUntilAccepted(t *testing.T) {
+	p := blockPool("p", ec21)
+	twoChunks := blockPool("two", "failureDomain: osd, erasureCoded: {dataChunks: 2, codingChunks: 2}")
+
+	play(t,
+		childtest.Create(p),
+		ready(p),
+		poolHas("p", "min_size=2"),
+		childtest.Expect(p, names.ConditionRedundancyReduced, "TooFewFailureDomains", "two coding chunks", `parameters.min_size to "2"`),
+
+		setSpec(p, ec21+", parameters: {min_size: '2'}"),
+		ready(p),
+		keepsRedundancy(p),
+
+		childtest.Create(twoChunks),
+		ready(twoChunks),
+		keepsRedundancy(twoChunks),
+	)
+}
+
+// keepsRedundancy checks that a pool has no condition RedundancyReduced.
+func keepsRedundancy(p *cephv1.CephBlockPool) kittest.Act {
+	return childtest.Verify(p, func(p *cephv1.CephBlockPool) error {
+		if c := meta.FindStatusCondition(kube.Conditions(p), names.ConditionRedundancyReduced); c != nil {
+			return fmt.Errorf("want no warning, got %q", c.Message)
+		}
+		return nil
+	})
 }
 
 // These specs are Ready with Rook, so they must be Ready here too. A condition says what is wrong with them.

@@ -64,7 +64,7 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 		plan.Do = append(plan.Do, s.update(desiredPool, have)...)
 		pendingMoves = append(pendingMoves, s.placement(desiredPool, have).pending)
 		redundancyWarnings = append(redundancyWarnings,
-			cmp.Or(s.shortageWarning(desiredPool), s.redundancyWarning(desiredPool, have), s.singleCopyWarning(desiredPool, have)))
+			cmp.Or(s.shortageWarning(desiredPool), s.redundancyWarning(desiredPool, have), s.unprotectedWritesWarning(desiredPool, have)))
 		overlapWarnings = append(overlapWarnings, s.overlapWarning(have))
 	}
 

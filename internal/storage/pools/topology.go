@@ -258,29 +258,36 @@ func (s State) shortageWarning(desired Desired) string {
 		"which can hold up drains and OSD updates. %s.", desired.Name, size, placeable, describe(rule, size), remedy)
 }
 
-// singleCopyWarning returns the message for names.ConditionRedundancyReduced about an existing pool that keeps several
-// replicas but needs only one to accept writes, or "". Like shortageWarning, it judges what the pool is about to get.
-func (s State) singleCopyWarning(d Desired, have pool.Detail) string {
+// unprotectedWritesWarning returns the message for names.ConditionRedundancyReduced about an existing pool that has redundancy,
+// but accepts writes when none of it is left, or "". Like shortageWarning, it judges what the pool is about to get.
+func (s State) unprotectedWritesWarning(d Desired, have pool.Detail) string {
+	// The data can be read from one replica, or from as many chunks as the pool has data chunks.
+	readable := max(int(d.Spec.ErasureCoded.DataChunks), 1)
+
 	// A min_size in the spec is the user's own choice, and in stretch mode it is Ceph's.
-	if !d.Spec.IsReplicated() || d.size() < 2 || d.number("min_size") > 0 || s.Stretch {
+	if d.size() <= readable || d.number("min_size") > 0 || s.Stretch {
 		return ""
 	}
 
 	// Ceph resets min_size whenever the size changes.
-	minSize := strconv.Itoa(have.MinSize)
+	minSize := have.MinSize
 	if d.size() != have.Size {
-		_, minSize = s.defaultOf(d, have, "min_size")
+		_, reset := s.defaultOf(d, have, "min_size")
+		minSize, _ = strconv.Atoi(reset)
 	}
-	if minSize != "1" {
+	if minSize > readable {
 		return ""
 	}
 
+	// A higher min_size is offered only if the pool could still spare an OSD. Otherwise every restart would stop its I/O.
 	remedy := "Set " + d.Field + ".replicated.size to 3"
-	if d.size() > 2 {
-		remedy = "Set " + d.Field + `.parameters.min_size to "2"`
+	if d.size() > readable+1 {
+		remedy = fmt.Sprintf(`Set %s.parameters.min_size to "%d"`, d.Field, readable+1)
+	} else if d.Spec.IsErasureCoded() {
+		remedy = "Copy the data to a pool with two coding chunks or three replicas"
 	}
-	return fmt.Sprintf("Pool %s acknowledges writes with a single copy while its other OSDs are down or restart, so one failed disk can then lose data. "+
-		`%s, or accept the risk by setting %s.parameters.min_size to "1".`, d.Name, remedy, d.Field)
+	return fmt.Sprintf("Pool %s acknowledges writes with a single copy of the data while its other OSDs are down or restart, "+
+		`so one failed disk can then lose data. %s, or accept the risk by setting %s.parameters.min_size to "%d".`, d.Name, remedy, d.Field, readable)
 }
 
 // redundancyWarning returns the message for names.ConditionRedundancyReduced about an existing pool that has one replica, or
