@@ -189,6 +189,10 @@ const (
 	// +on=mon Deployment +setBy=operator
 	MonAdoptedAnnotation = Prefix + "mon-adopted"
 
+	// MonZoneAnnotation names the zone that was chosen for a mon which is not pinned to a node. The mon's pod prefers that zone.
+	// +on=mon Deployment +setBy=operator
+	MonZoneAnnotation = Prefix + "mon-zone"
+
 	// StoppedForRepairAnnotation marks a daemon that a repair has stopped. Its value records whether the daemon was
 	// already stopped or labeled do-not-reconcile before the repair.
 	// +on=Deployment +setBy=plugin

@@ -38,6 +38,11 @@ func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
 	desired.Exported = exportsServices(cl)
 	desired.KeyVersion = s.KeyVersion
 
+	// Until a mon has a Deployment, its node is that of its canary. Afterwards, Preserve replaces the zone with the Deployment's.
+	if node := s.Nodes[id]; node != nil {
+		desired.PreferredZone = node.Labels[desired.ZoneLabel]
+	}
+
 	// An existing mon keeps its kind of storage, whatever the spec asks of new mons. Preserve takes it from the Deployment.
 	// For a mon without a Deployment, OnPVC has it.
 	specWantsHostPath := desired.Claim == nil
@@ -53,6 +58,7 @@ func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
 
 	if !mon.Listed {
 		desired.Avoid = s.reservedNodes()
+		desired.Replaces = s.State.Replaced()
 	} else if len(s.monsOnSameNode(id)) > 0 {
 		desired.AllowMultiplePerNode = true // a mon that shares its node could not restart with the anti-affinity
 	}
@@ -127,7 +133,10 @@ func (s *Observed) zoneOf(cl *cephv1.CephCluster, id string) string {
 // canaryPod builds a canary pod annotated with its spec hash.
 func canaryPod(cluster podspec.Cluster, mon spec.Mon, user podspec.User) *corev1.Pod {
 	pod := spec.Canary(cluster, mon, user)
-	pod.Annotations[names.TemplateHashAnnotation] = pods.Hash(corev1.PodTemplateSpec{Spec: pod.Spec}, cluster.NodeImage)
+
+	// The mon to replace is not named while a move waits, and that must not make the canary stale.
+	mon.Replaces = ""
+	pod.Annotations[names.TemplateHashAnnotation] = pods.Hash(corev1.PodTemplateSpec{Spec: spec.Canary(cluster, mon, user).Spec}, cluster.NodeImage)
 	return pod
 }
 

@@ -132,6 +132,16 @@ func TestMonOnDeadNodeCountsAsScheduled(t *testing.T) {
 	}
 }
 
+func TestCanaryIsNotStaleWhileItsMoveWaits(t *testing.T) {
+	hash := func(replaces string) string {
+		mon := spec.Mon{ID: "d", ZoneLabel: corev1.LabelTopologyZone, Replaces: replaces}
+		return canaryPod(podspec.Cluster{Namespace: "ns"}, mon, podspec.User{}).Annotations[names.TemplateHashAnnotation]
+	}
+	if moving, waiting := hash("a"), hash(""); moving != waiting {
+		t.Errorf("the hash is %s during the move and %s while it waits, want the same", moving, waiting)
+	}
+}
+
 // The new mon comes into the zone of the one that it replaces.
 func TestAReplacementTakesTheZoneThatIsLeft(t *testing.T) {
 	now := kittest.Epoch()

@@ -68,15 +68,18 @@ type Mon struct {
 	// AsPlaced gives a pinned mon the spec's full placement, as its canary had it. Without it, a pinned mon gets only the tolerations.
 	AsPlaced bool
 
-	// The next field applies to a mon that is not pinned: one on a PVC and on the pod network.
+	// The next fields apply to a mon that is not pinned: one on a PVC and on the pod network.
 
 	// PlacedLike is the mon's live pod template if the spec's placement no longer allows its node. The mon keeps that
 	// template's placement until it is replaced, because its PVC may be usable only there.
 	PlacedLike *corev1.PodSpec
+	// PreferredZone is the zone of the node that the mon's canary got, or "". It takes the mon's first pod, and with it the
+	// new volume, to that zone. It never changes, because that would restart the mon.
+	PreferredZone string
 
 	// The next fields spread the mons over zones and nodes.
 
-	// ZoneLabel and Zone are set if mons are spread across zones.
+	// ZoneLabel is the node label that names a zone. Zone is set only if the spec lists the zones.
 	ZoneLabel, Zone string
 	// Bucket is the zone's name in the mon's CRUSH location; "" means Zone.
 	Bucket string
@@ -92,11 +95,13 @@ type Mon struct {
 	Exported bool
 	// Avoid names the nodes that the canary must leave to other mons.
 	Avoid []string
+	// Replaces is the ID of the mon that will be removed for this one, or "".
+	Replaces string
 }
 
 // Preserve copies from the live Deployment what a spec change must not alter for an existing mon:
 // its storage, since an empty volume would lose the store; its network, since its address is in
-// the monmap; and the tolerations it may need on its node. New mons follow the spec.
+// the monmap; the tolerations it may need on its node; and its preferred zone. New mons follow the spec.
 func (m *Mon) Preserve(live *appsv1.Deployment) {
 	if live == nil {
 		return
@@ -104,6 +109,7 @@ func (m *Mon) Preserve(live *appsv1.Deployment) {
 
 	m.HostNetwork = live.Spec.Template.Spec.HostNetwork
 	m.Tolerations = live.Spec.Template.Spec.Tolerations
+	m.PreferredZone = live.Annotations[names.MonZoneAnnotation]
 	for _, volume := range live.Spec.Template.Spec.Volumes {
 		switch {
 		case volume.Name != podspec.VolumeData:
@@ -170,6 +176,7 @@ func Deployment(cluster podspec.Cluster, mon Mon, user podspec.User) *appsv1.Dep
 		pod.TopologySpreadConstraints = like.TopologySpreadConstraints
 	} else {
 		place(cluster, &pod, mon, user)
+		preferZone(pod.Affinity, mon)
 	}
 	if mon.Claim != nil {
 		podspec.AddUnreachableToleration(&pod, cluster)
@@ -181,6 +188,9 @@ func Deployment(cluster podspec.Cluster, mon Mon, user podspec.User) *appsv1.Dep
 	// A selector is immutable. It must equal Rook's, or Rook could not update the Deployment after a switch back.
 	deployment.Spec.Selector.MatchLabels["mon_cluster"] = cluster.Namespace
 
+	if mon.prefersZone() {
+		deployment.Annotations[names.MonZoneAnnotation] = mon.PreferredZone
+	}
 	if mon.NodeName != "" {
 		requestNothing(&deployment.Spec.Template.Spec)
 	}
@@ -204,6 +214,9 @@ func requestNothing(pod *corev1.PodSpec) {
 
 // tiedToNode reports whether a mon's data or address ties it to its node.
 func (m Mon) tiedToNode() bool { return m.Claim == nil || m.HostNetwork }
+
+// prefersZone reports whether a mon's pod needs a preference to get to the zone of its canary.
+func (m Mon) prefersZone() bool { return m.PreferredZone != "" && m.Zone == "" && !m.tiedToNode() }
 
 // joinedListVolume projects only the joined list from the endpoints ConfigMap. It is optional: the
 // key is absent during bootstrap and in another operator's ConfigMap.
@@ -313,6 +326,35 @@ func place(cluster podspec.Cluster, pod *corev1.PodSpec, mon Mon, user podspec.U
 	}
 }
 
+// zoneWeight is the highest weight of a preference. It outweighs the preference for a node without a mon.
+const zoneWeight = 100
+
+// preferZone draws a mon to its PreferredZone. It requires nothing, because the mon's StorageClass may have no volume there.
+func preferZone(affinity *corev1.Affinity, mon Mon) {
+	if !mon.prefersZone() {
+		return
+	}
+
+	inZone := corev1.NodeSelectorTerm{MatchExpressions: []corev1.NodeSelectorRequirement{
+		{Key: mon.ZoneLabel, Operator: corev1.NodeSelectorOpIn, Values: []string{mon.PreferredZone}},
+	}}
+	affinity.NodeAffinity = cmp.Or(affinity.NodeAffinity, &corev1.NodeAffinity{})
+	preferred := &affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution
+	*preferred = append(*preferred, corev1.PreferredSchedulingTerm{Weight: zoneWeight, Preference: inZone})
+}
+
+// preferZoneWithFewestMons makes each mon or canary count against the zone that it is in. The mon that is being replaced
+// does not count, or its successor would be as likely to join another mon as to take its place.
+func preferZoneWithFewestMons(cluster podspec.Cluster, anti *corev1.PodAntiAffinity, mon Mon) {
+	staying := &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, names.ClusterLabel: cluster.Namespace}}
+	if mon.Replaces != "" {
+		staying.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: "mon", Operator: metav1.LabelSelectorOpNotIn, Values: []string{mon.Replaces}}}
+	}
+
+	anti.PreferredDuringSchedulingIgnoredDuringExecution = append(anti.PreferredDuringSchedulingIgnoredDuringExecution,
+		corev1.WeightedPodAffinityTerm{Weight: zoneWeight, PodAffinityTerm: corev1.PodAffinityTerm{LabelSelector: staying, TopologyKey: mon.ZoneLabel}})
+}
+
 // placePinned applies the scheduling constraints of a pinned mon, which are normally only the anti-affinity and the tolerations.
 // The canary has already chosen the node, and later placement edits must not separate the mon from its store. If they exclude
 // its node, the mon is replaced.
@@ -374,6 +416,7 @@ func Canary(cluster podspec.Cluster, mon Mon, user podspec.User) *corev1.Pod {
 	}
 
 	place(cluster, &pod, mon, user)
+	preferZoneWithFewestMons(cluster, pod.Affinity.PodAntiAffinity, mon)
 	avoid(pod.Affinity, mon.Avoid)
 	// The canary must fit wherever the mon does, and a mon runs on a fenced node that has returned.
 	pod.Tolerations = append(pod.Tolerations, podspec.FenceToleration())

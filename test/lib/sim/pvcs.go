@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -85,10 +86,16 @@ func (w *World) Volume(pvc string) *Disk {
 	return w.pvs[pvc]
 }
 
-// crowding returns the weight of the preferred anti-affinity of a device set's pod against a node.
-func crowding(p *corev1.Pod, node string, nodes map[string]*corev1.Node, all []corev1.Pod) (weight int) {
-	if p.Labels["ceph.rook.io/DeviceSet"] == "" || p.Spec.Affinity == nil || p.Spec.Affinity.PodAntiAffinity == nil {
+// crowding returns the weight of a pod's preferences against a node.
+func (w *World) crowding(p *corev1.Pod, node string, nodes map[string]*corev1.Node, all []corev1.Pod) (weight int) {
+	follows := w.Preferences || p.Labels["ceph.rook.io/DeviceSet"] != ""
+	if !follows || p.Spec.Affinity == nil || p.Spec.Affinity.PodAntiAffinity == nil {
 		return 0
+	}
+	if affinity := p.Spec.Affinity.NodeAffinity; affinity != nil {
+		if terms, err := nodeaffinity.NewPreferredSchedulingTerms(affinity.PreferredDuringSchedulingIgnoredDuringExecution); err == nil {
+			weight -= int(terms.Score(nodes[node]))
+		}
 	}
 	for _, term := range p.Spec.Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution {
 		selector, _ := metav1.LabelSelectorAsSelector(term.PodAffinityTerm.LabelSelector)

@@ -46,7 +46,7 @@ func (w *World) schedule(ctx context.Context, p *corev1.Pod, all []corev1.Pod) e
 		}
 		return w.unschedulable(ctx, p, len(s.nodes), strings.Join(reasons, ", "))
 	}
-	best := slices.MinFunc(fits, func(a, b string) int { return crowding(p, a, s.nodes, all) - crowding(p, b, s.nodes, all) })
+	best := slices.MinFunc(fits, func(a, b string) int { return w.crowding(p, a, s.nodes, all) - w.crowding(p, b, s.nodes, all) })
 	return w.assign(ctx, p, best)
 }
 

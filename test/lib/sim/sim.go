@@ -93,6 +93,9 @@ type World struct {
 	Versions map[string]string
 	// ContainerFails optionally keeps the new pods of a Deployment from becoming ready, although their daemon runs.
 	ContainerFails func(*appsv1.Deployment) bool
+	// Preferences makes the scheduler follow the preferred node affinity and anti-affinity of all pods. Otherwise it does so
+	// only for device sets, and gives any other pod the first node that fits.
+	Preferences bool
 	// Clock supplies the times in statuses; nil means real time.
 	Clock  func() time.Time
 	mu     sync.Mutex
