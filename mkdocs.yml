@@ -134,6 +134,7 @@ nav:
   - Reference:
       - reference/glossary.md
       - reference/failures.md
+      - reference/single-faults.md
       - reference/ceph-versions.md
       - reference/charts.md
       - reference/threat-model.md

@@ -149,7 +149,7 @@ func TestNoTargetIsOKWhileACheckConcernsIt(t *testing.T) {
 func TestStatusDoesNotTrustTheStoredStatus(t *testing.T) {
 	w := newWorld(t)
 	w.editStatus(func(s *cephv1.ClusterStatus) { s.CephStatus.Capacity.TotalBytes /= 2 }) // from before all OSDs had reported
-	w.statusMatchesButNot("(?s)HEALTH_OK for .*6 up.* of 60 GiB used.*Self-healing", "Cause")
+	w.statusMatchesButNot("(?s)HEALTH_OK for .*6 up.* of 60 GiB used.*Single fault +degraded", "Cause")
 
 	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {
 		return errors.New("forbidden")

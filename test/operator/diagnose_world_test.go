@@ -83,6 +83,7 @@ func worldOf(t *testing.T, version string) *world {
 
 	w.client = store.Client()
 	w.sim = sim.InMemory(t, w.client, ns, w.ceph, "n1", "n2", "n3")
+	w.sim.Preferences = true
 	w.sim.Versions = map[string]string{"quay.io/ceph/ceph:v" + version: version, "quay.io/ceph/ceph:v20.2.5": "20.2.5", "example.org/ceph:v20.2.5": "20.2.5"}
 	for _, node := range []string{"n1", "n2", "n3"} {
 		for _, disk := range []string{"sdb", "sdc", "sdd"} {

@@ -10,6 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
+	"github.com/castellan-storage/castellan/internal/storage/survival"
 )
 
 // capacityFields sums up the OSDs and any number of pools in a few lines.
@@ -23,23 +24,13 @@ func (v View) capacityFields() (fields []display.Field) {
 		fields = append(fields, display.Field{Label: "Capacity", Value: text})
 	}
 
-	// Ceph's own pools, such as .mgr, hold no data of users and are left out. Only if there is no other pool are they used to
-	// show what a failure would do.
+	// Ceph's own pools, such as .mgr, hold no data of users and are left out.
 	pools := slices.DeleteFunc(slices.Clone(v.Pools), func(p capacity.Pool) bool { return why.IsCephsOwnPool(p.Name) })
 	if len(pools) > 0 {
 		fields = append(fields, display.Field{Label: "Usable", Value: usable(pools, len(v.Pools))})
-	} else {
-		pools = v.Pools
 	}
-	if len(pools) == 0 {
-		return fields
-	}
-
-	// Only the first line has the label.
-	label := "Self-healing"
-	for _, line := range selfHealing(pools) {
-		fields = append(fields, display.Field{Label: label, Value: line})
-		label = ""
+	if v.SingleFault != nil {
+		fields = append(fields, display.Field{Label: "Single fault", Value: v.SingleFault.line()})
 	}
 	return fields
 }
@@ -58,50 +49,37 @@ func usable(pools []capacity.Pool, total int) string {
 	return text
 }
 
-// selfHealing says whether Ceph could restore all copies after the loss of one failure domain. If not, it returns a line for
-// each obstacle, the worst first.
-func selfHealing(pools []capacity.Pool) (lines []string) {
-	worstFirst := slices.SortedStableFunc(slices.Values(pools), func(a, b capacity.Pool) int { return capacity.Worse(a.Recovery, b.Recovery) })
-	if recovery := worstFirst[0].Recovery; recovery.Possible {
-		return []string{fmt.Sprintf("yes: if %s fails, Ceph restores all copies, and the other OSDs are then up to %.0f%% full", recovery.Domain, 100*recovery.Fill)}
+// SingleFault is the worst that the loss of one disk, host or zone would do.
+type SingleFault struct {
+	// Worst is nil if Ceph could not be asked.
+	Worst *survival.Loss `json:"worst,omitempty"`
+	// Unknown names what could not be read. If there is any, the truth may be worse than Worst.
+	Unknown []string `json:"unknown,omitempty"`
+}
+
+// singleFault judges a placement. pools may be empty, as it is without a mgr.
+func singleFault(placement *why.Placement, pools []capacity.Pool) *SingleFault {
+	cannotRecover := map[string]bool{}
+	for _, p := range pools {
+		cannotRecover[p.Name] = !p.Recovery.Possible
 	}
 
-	// Pools with the same obstacle share a line.
-	type obstacle struct{ cause, effect string }
-	var obstacles []obstacle
-	affected := map[obstacle][]string{}
-	for _, pool := range worstFirst {
-		recovery := pool.Recovery
-		kind, _, _ := strings.Cut(recovery.Domain, " ")
-		if kind == "" || kind == "osd" {
-			kind = "OSD"
-		}
-
-		var found obstacle
-		switch {
-		case recovery.Possible:
-			continue
-		case recovery.Single:
-			found = obstacle{"no redundancy: if one " + kind + " fails", "would lose data"}
-		case recovery.Domains <= recovery.Needed:
-			found = obstacle{"no spare " + kind + ": if one fails", "would stay degraded until it returns"}
-		default:
-			found = obstacle{"too little free space: if " + recovery.Domain + " fails", "would stay degraded until it returns"}
-		}
-		if affected[found] == nil {
-			obstacles = append(obstacles, found)
-		}
-		affected[found] = append(affected[found], pool.Name)
+	worst, unknownPools := placement.Worst(cannotRecover)
+	fault := &SingleFault{Worst: &worst, Unknown: slices.Clone(placement.Unknown)}
+	for _, name := range unknownPools {
+		fault.Unknown = append(fault.Unknown, "the layout of pool "+name)
 	}
+	return fault
+}
 
-	for _, found := range obstacles {
-		subject := fmt.Sprintf("%d pools", len(affected[found]))
-		if len(affected[found]) == 1 {
-			subject = "pool " + affected[found][0]
-		}
-		lines = append(lines, found.cause+", "+subject+" "+found.effect)
+func (f SingleFault) line() string {
+	switch {
+	case f.Worst == nil:
+		return "unknown"
+	case len(f.Unknown) > 0:
+		return fmt.Sprintf("unknown without %s; at best, %s", kit.Few(f.Unknown), f.Worst)
 	}
-	return lines
+	return f.Worst.String()
 }
 
 func poolRows(pools []capacity.Pool) (rows [][]string) {

@@ -1,14 +1,12 @@
 package status
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
-	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
 
 // recordOn returns the record of osd.4, with this UUID, on a disk of node n1.
@@ -64,26 +62,5 @@ func TestDevicesAgreeWithCeph(t *testing.T) {
 				t.Errorf("the row is %q, want %q", got, c.want)
 			}
 		})
-	}
-}
-
-func TestSelfHealingNamesEachObstacle(t *testing.T) {
-	heals := capacity.Pool{Name: "heals", Recovery: capacity.Recovery{Possible: true, Domain: "host n4", Domains: 4, Needed: 3, Fill: .52}}
-	noSpare := capacity.Pool{Name: "wide", Recovery: capacity.Recovery{Domain: "host", Domains: 4, Needed: 4}}
-	tooFull := capacity.Pool{Name: "full", Recovery: capacity.Recovery{Domain: "host n4", Domains: 4, Needed: 3, Fill: .95}}
-	single := capacity.Pool{Name: "scratch", Recovery: capacity.Recovery{Single: true, Domain: "osd osd.1"}}
-
-	withoutObstacle := selfHealing([]capacity.Pool{heals})
-	withObstacles := selfHealing([]capacity.Pool{heals, noSpare, noSpare, tooFull, single})
-	got := slices.Concat(withoutObstacle, withObstacles)
-
-	want := []string{
-		"yes: if host n4 fails, Ceph restores all copies, and the other OSDs are then up to 52% full",
-		"no redundancy: if one OSD fails, pool scratch would lose data",
-		"too little free space: if host n4 fails, pool full would stay degraded until it returns",
-		"no spare host: if one fails, 2 pools would stay degraded until it returns",
-	}
-	if !slices.Equal(got, want) {
-		t.Errorf("the lines are %q, want %q", got, want)
 	}
 }

@@ -37,6 +37,8 @@ type View struct {
 	// PGs counts the placement groups by their state. It is empty unless a mgr answers.
 	PGs   []cephstatus.StateCount `json:"pgs,omitempty"`
 	Pools []capacity.Pool         `json:"pools,omitempty"`
+	// SingleFault is nil if the cluster is external, is stopped, or has never answered.
+	SingleFault *SingleFault `json:"singleFault,omitempty"`
 	// Unreported is the number of OSDs that have not reported their size.
 	Unreported int `json:"unreportedOSDs,omitempty"`
 	// Problems are the errors of reads that have failed. What is wrong with the cluster is in Diagnosis.
@@ -118,6 +120,9 @@ func readKubernetes(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephC
 // Like setHealth and setCapacity, it needs a cluster that has status.ceph.
 func (v *View) setUnknown(reason string) {
 	v.Unknown = reason
+	if !v.Cluster.Spec.IsExternal() {
+		v.SingleFault = &SingleFault{}
+	}
 
 	s := &v.Cluster.Status
 	s.CephStatus.Health = cephstatus.HealthUnknown
@@ -163,6 +168,10 @@ func (v *View) setCapacity(live *why.Live) {
 	default:
 		raw = live.Model.Raw()
 		v.Pools = live.Model.Pools(live.DF)
+	}
+
+	if live.Placement != nil {
+		v.SingleFault = singleFault(live.Placement, v.Pools)
 	}
 
 	v.Unreported = raw.Unreported

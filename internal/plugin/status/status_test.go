@@ -136,7 +136,7 @@ func TestStatusOfALargeClusterFitsOneScreen(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, want := range []string{"lists all 200", "restores all copies", "100 in use, 1 selected but not used, 99 blank but not selected"} {
+	for _, want := range []string{"lists all 200", "100 in use, 1 selected but not used, 99 blank but not selected"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the status lacks %q:\n%s", want, &out)
 		}

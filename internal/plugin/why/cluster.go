@@ -53,7 +53,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		f.needs(deletion).needs(q.lostNodes(cl)...)
 
 		health := newFinding("Ceph").is(Unknown, "the operator has not reached it yet")
-		if s := cl.Status.CephStatus; s != nil && s.FSID != "" {
+		if hasAnswered(cl) {
 			health = q.health(cl)
 			if q.ceph(namespace).noQuorum {
 				return f.is(Problem, "unavailable").needs(health) // the reports follow from that
@@ -111,6 +111,7 @@ func (q *inquiry) wholeCluster(namespace string) *Finding {
 	if len(resources.rootProblems()) == 0 {
 		f.needs(q.hiddenShortages(namespace)...)
 	}
+	f.needs(q.shortfalls(q.cephCluster(namespace))...)
 	return f.needs(q.unappliedSpec(namespace)...).needs(q.namedDisksWithData(namespace)...).needs(resources, q.stuckPVCs(namespace, explainEach))
 }
 

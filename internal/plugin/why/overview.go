@@ -34,6 +34,8 @@ type Live struct {
 	Model         capacity.Model
 	DF            status.DF
 	CapacityError error
+	// Placement is nil for an external cluster.
+	Placement *Placement
 }
 
 // Survey diagnoses a cluster, and reads its capacity over the same connection.
@@ -71,6 +73,10 @@ func (q *inquiry) startReadingCapacity(cl *cephv1.CephCluster, reading *sync.Wai
 		live.CapacityError = errors.New("only a mgr knows it, and none answers")
 	case !cl.Spec.IsExternal():
 		reading.Go(func() { live.Model.Usage, live.DF, live.CapacityError = inCeph.usage(q.ctx) })
+	}
+
+	if !cl.Spec.IsExternal() {
+		live.Placement = q.placement(cl)
 	}
 	return live
 }

@@ -41,6 +41,8 @@ func (q *inquiry) ago(t time.Time) string {
 type podList struct {
 	pods        []*corev1.Pod
 	readFailure Finding
+	// truncated means that more than maxListed pods match.
+	truncated bool
 }
 
 // livePods lists the pods that match a label selector and are not being deleted. A selector with an invalid name matches
@@ -54,6 +56,7 @@ func (q *inquiry) livePods(namespace, selector string) podList {
 
 		var list corev1.PodList
 		q.list(&found.readFailure, &list, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: parsed}, client.Limit(maxListed))
+		found.truncated = list.Continue != ""
 		for i := range list.Items {
 			if pod := &list.Items[i]; pod.DeletionTimestamp == nil {
 				found.pods = append(found.pods, pod)

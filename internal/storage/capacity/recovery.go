@@ -80,8 +80,8 @@ func (r Recovery) String() string {
 	return fmt.Sprintf("recovers if %s is lost, and is then %.0f%% full", r.Domain, 100*r.Fill)
 }
 
-// Worse orders recoveries, the worst first.
-func Worse(a, b Recovery) int {
+// worse orders recoveries, the worst first.
+func worse(a, b Recovery) int {
 	rank := func(r Recovery) int {
 		switch {
 		case r.Single:
@@ -142,7 +142,7 @@ func (c Model) recovery(pool cephosd.Pool) Recovery {
 		return Recovery{Needed: pool.Size}
 	}
 
-	worst := slices.MinFunc(parts, Worse)
+	worst := slices.MinFunc(parts, worse)
 	if pool.Size == 1 {
 		worst.Single = true
 		worst.Possible = false
