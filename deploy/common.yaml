@@ -489,7 +489,11 @@ spec:
   failurePolicy: Fail
   matchConstraints:
     resourceRules:
-      - {apiGroups: [ceph.rook.io], apiVersions: [v1], operations: [UPDATE], resources: [cephclusters]}
+      - {apiGroups: [ceph.rook.io], apiVersions: [v1], operations: [UPDATE], resources: [cephclusters, cephobjectstores]}
+  matchConditions:
+    # Of a store, the defaults decide only the data pool.
+    - name: depends-on-defaults
+      expression: request.resource.resource == 'cephclusters' || dyn(object).spec.?dataPool != dyn(oldObject).spec.?dataPool
   variables:
     - {name: before, expression: "'castellan.ceph.io/chart-defaults' in oldObject.metadata.?annotations.orValue({})"}
     - {name: after, expression: "'castellan.ceph.io/chart-defaults' in object.metadata.?annotations.orValue({})"}
@@ -498,9 +502,9 @@ spec:
       message: >-
         this cluster was created with Rook's defaults, and others would change its disks, pools and StorageClasses: add
         "rookDefaults: v1.20", or the release of Rook that it came from, to the values of the chart rook-ceph-cluster
-    - expression: variables.after || !variables.before || object.spec.?storage == oldObject.spec.?storage
+    - expression: variables.after || !variables.before
       message: >-
-        this cluster was created with Castellan's defaults, and Rook's could format more disks: remove rookDefaults from
+        this cluster was created with Castellan's defaults, and Rook's could format more disks and change its pools: remove rookDefaults from
         the values of the chart rook-ceph-cluster, or keep the annotation castellan.ceph.io/chart-defaults
 ---
 # The purge Job asks the operator to remove OSDs, or to replace them if it is forced.
