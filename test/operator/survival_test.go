@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
@@ -94,16 +95,31 @@ func TestTwoMonsInOneZoneAreReportedAndRepaired(t *testing.T) {
 	w.why("cluster", "warning|single fault: I/O stops: if zone a fails, Ceph keeps 1 of 3 mons => * kubectl castellan -n rook-ceph mons move b")
 	w.health(why.Warning)
 
-	// With more mons than the spec asks for, the operator is about to remove one, so their places say little.
-	w.patch(w.cluster(), `{"spec": {"mon": {"count": 1}}}`)
-	w.statusMatchesButNot("Single fault", "single fault:")
-	w.patch(w.cluster(), `{"spec": {"mon": {"count": 3}}}`)
-
 	// The zones a and b have free nodes too.
 	w.moveMon("a")
 	w.awaitMons("b", "c", "d")
 	w.expectMonInEachZone()
 	w.health(why.OK)
+}
+
+// With a mon more than the spec asks for, the operator is about to remove one, so their places say little.
+func TestSurplusMonCausesNoWarning(t *testing.T) {
+	w := newWorld(t)
+	w.addZones()
+	w.patch(w.cluster(), `{"spec": {"mon": {"zones": [{"name": "a"}, {"name": "b"}, {"name": "c"}]}}}`)
+	status := func(want, unwanted string) {
+		w.editStatus(func(s *cephv1.ClusterStatus) {
+			s.ObservedGeneration = w.cluster().Generation
+			for i := range s.Conditions {
+				s.Conditions[i].ObservedGeneration = s.ObservedGeneration
+			}
+		})
+		w.statusMatchesButNot(want, unwanted)
+	}
+	status("Cause: single fault", "")
+
+	w.patch(w.cluster(), `{"spec": {"mon": {"count": 2}}}`)
+	status("Single fault", "Cause: single fault")
 }
 
 func TestNewMonsOnPVCsSpreadOverZones(t *testing.T) {
