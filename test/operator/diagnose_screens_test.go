@@ -245,9 +245,9 @@ func TestWhyNodeNamesTheBudgetThatBlocksAHalfFinishedDrain(t *testing.T) {
 func TestWarningDoesNotHideThatAPoolIsBeingDeleted(t *testing.T) {
 	w := newShop(t)
 	w.installRBDDriver()
-	w.patch(w.parse(poolVMs)[0], `{"spec":{"deviceClass":"ssd","enableCrushUpdates":true}}`)
+	w.patch(w.parse(poolVMs)[0], `{"spec":{"deviceClass":"ssd"}}`)
 	w.settle()
-	w.contains(w.answerAbout("cluster"), names.ConditionAutoscalerBlocked)
+	w.contains(w.answerAbout("cluster"), names.ConditionPlacementPending)
 
 	w.deletePoolInUse()
 	w.settle()
@@ -258,7 +258,7 @@ func TestWarningDoesNotHideThatAPoolIsBeingDeleted(t *testing.T) {
 		w.why(subject, deletion)
 	}
 
-	w.statusMatchesButNot("^.*\n\nCause: CephBlockPool rook-ceph/vms: is being deleted.*\nDo: .*restore-deleted", names.ConditionAutoscalerBlocked)
+	w.statusMatchesButNot("^.*\n\nCause: CephBlockPool rook-ceph/vms: is being deleted.*\nDo: .*restore-deleted", names.ConditionPlacementPending)
 
 	t.Log("it also comes before a warning of Ceph")
 	w.fillOSD()
