@@ -124,7 +124,7 @@ func TestTopologyIsRefusedBeforeADiskIsWritten(t *testing.T) {
 	f.Core("sdb")
 	f.reconcile()
 	f.Sim.AddNode("node4", corev1.LabelTopologyRegion, "same", corev1.LabelTopologyZone, "same")
-	f.patch(cluster(), "spec: {storage: {useAllNodes: true}}")
+	f.patch(cluster(), "spec: {storage: {useAllNodes: true, nodes: null}}")
 	f.reconcile()
 	f.expectReady() // it has no disk to refuse
 

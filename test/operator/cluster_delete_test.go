@@ -192,7 +192,7 @@ func TestCleanupRequiresConfirmation(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t, rigSize{nodes: 1, disksPerNode: 1})
-			r.Create(oneMonAndMgr)
+			r.Create(oneMonAndMgr, func(cl *cephv1.CephCluster) { cl.Spec.DisruptionManagement.ManagePodBudgets = new(false) })
 			r.Ready(1)
 
 			// The user's ConfigMap must survive. The budget, which a former operator has left, must not.

@@ -93,6 +93,9 @@ func newSettledOn(t *testing.T, nodes int) settled {
 				CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook",
 				Mon: cephv1.MonSpec{Count: 3}, Mgr: cephv1.MgrSpec{Count: 2},
 				Storage: cephv1.StorageScopeSpec{UseAllNodes: true, Selection: cephv1.Selection{UseAllDevices: new(true)}},
+
+				// cost_change_test.go counts what a cluster with PodDisruptionBudgets costs.
+				DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: new(false)},
 			},
 		}
 		return c.Create(ctx, cl)
