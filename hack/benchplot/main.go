@@ -69,7 +69,7 @@ func table(results []result) string {
 	for i, r := range results {
 		peak, heap, cpu[r.step] = max(peak, r.peak), max(heap, r.heap), r.cpu
 		if i+1 == len(results) || results[i+1].osds != r.osds {
-			out.WriteString(fmt.Sprintf("| %d | %d | %.0f MiB | %.0f MiB | %.1f s | %.1f s |\n", r.osds, r.nodes, heap, peak, cpu["create"], cpu["restart"]))
+			fmt.Fprintf(&out, "| %d | %d | %.0f MiB | %.0f MiB | %.1f s | %.1f s |\n", r.osds, r.nodes, heap, peak, cpu["create"], cpu["restart"])
 			peak, heap, cpu = 0, 0, map[string]float64{}
 		}
 	}
@@ -117,7 +117,7 @@ func panel(svg *strings.Builder, left int, title string, results []result, steps
 		for _, r := range results {
 			if r.step == step {
 				x, y := float64(r.osds)/(ticks*dx)*width, height-value(r)/(ticks*dy)*height
-				points.WriteString(fmt.Sprintf("%.1f,%.1f ", x, y))
+				fmt.Fprintf(&points, "%.1f,%.1f ", x, y)
 				fmt.Fprintf(svg, `<circle cx="%.1f" cy="%.1f" r="2.5" fill="%s"/>`, x, y, color(i))
 			}
 		}

@@ -63,7 +63,7 @@ func run(ctx context.Context, out io.Writer, scope string, packages []string) er
 		var report strings.Builder
 		report.WriteString(score(dir, n, guards))
 		for _, g := range survivors {
-			report.WriteString(fmt.Sprintf("    %s\n", g))
+			fmt.Fprintf(&report, "    %s\n", g)
 		}
 		if _, err := io.WriteString(out, report.String()); err != nil {
 			return err

@@ -99,7 +99,7 @@ func OnSharedList(ctx context.Context, notify func(client.ObjectList)) context.C
 func NewLike(scheme *runtime.Scheme, obj client.Object) (client.Object, error) {
 	untyped, ok := obj.(*unstructured.Unstructured)
 	if !ok {
-		fresh, ok := reflect.New(reflect.TypeOf(obj).Elem()).Interface().(client.Object)
+		fresh, ok := reflect.TypeAssert[client.Object](reflect.New(reflect.TypeOf(obj).Elem()))
 		if !ok {
 			return nil, fmt.Errorf("creating an empty %T: not an object", obj)
 		}

@@ -206,7 +206,7 @@ func (c *cluster) metrics(ctx context.Context) (map[string]float64, error) {
 	}
 	out := map[string]float64{}
 	for line := range strings.SplitSeq(string(body), "\n") {
-		name, value, ok := cutLast(line, " ")
+		name, value, ok := strings.CutLast(line, " ")
 		if !ok || strings.HasPrefix(line, "#") {
 			continue
 		}
@@ -246,14 +246,6 @@ func (c *cluster) commands(ctx context.Context, since time.Time) (map[string]int
 
 // commandPrefix finds the command's name in a line of the audit log.
 var commandPrefix = regexp.MustCompile(`"prefix"\s*:\s*"([^"]+)"`)
-
-func cutLast(s, sep string) (before, after string, ok bool) {
-	i := strings.LastIndex(s, sep)
-	if i < 0 {
-		return s, "", false
-	}
-	return s[:i], s[i+len(sep):], true
-}
 
 // sum adds up the metrics with the given name prefix.
 func sum(m map[string]float64, prefix string) float64 {

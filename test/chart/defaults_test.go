@@ -46,6 +46,7 @@ func TestValuesThatSelectNoDiskAreRefused(t *testing.T) {
 	}
 }
 
+//nolint:misspell // the misspellings are the input
 func TestDangerousMisspellingsAreRefused(t *testing.T) {
 	for values, key := range map[string]string{
 		`cephClusterSpec: {storage: {devicefilter: sdb}}`:                                             "storage.devicefilter",

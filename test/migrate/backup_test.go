@@ -140,7 +140,7 @@ func TestBackupOfEveryKind(t *testing.T) {
 
 	// It has this cluster's objects with their UIDs and status, and nothing of other clusters.
 	a := must(backupcmd.Open(file, b.keyFile))
-	connection := b.fixture.get(&corev1.Secret{ObjectMeta: meta(objectstore.SecretName("my-store"))})
+	connection := b.get(&corev1.Secret{ObjectMeta: meta(objectstore.SecretName("my-store"))})
 	b.equal("has the address of the original's gateways", false, a.Find("Secret", ns, connection.Name) != nil)
 	b.equal("has the OSDs' hosts", true, len(a.OSDHosts) > 0)
 	have := contentsOf(a)
@@ -264,7 +264,7 @@ func TestScheduledBackups(t *testing.T) {
 	gateway := b.Gateway.(*rgwtest.Gateway)
 	maps.Copy(gateway.Users, rgwtest.NewGateway("backups", "BACKUPS", "s3-secret").Users)
 	condition := func() string {
-		if c := cephv1.FindCondition(b.fixture.get(cluster()).Status.Conditions, "BackupCurrent"); c != nil {
+		if c := cephv1.FindCondition(b.get(cluster()).Status.Conditions, "BackupCurrent"); c != nil {
 			return fmt.Sprintf("%s %s: %s", c.Status, c.Reason, c.Message)
 		}
 		return ""
@@ -306,7 +306,7 @@ func TestScheduledBackups(t *testing.T) {
 		t.Helper()
 		b.now = b.now.Add(pause)
 		b.reconcile()
-		conditions := b.fixture.get(cluster()).Status.Conditions
+		conditions := b.get(cluster()).Status.Conditions
 		got := condition()
 		unexpectedCondition := want == "" && got != ""
 		leaksKey := strings.Contains(got, "AGE-SECRET")

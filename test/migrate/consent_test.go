@@ -51,7 +51,7 @@ func (s spares) rescan() {
 
 // message returns the message of the condition DisksAwaitConsent, or "".
 func (s spares) message() string {
-	if c := cephv1.FindCondition(s.fixture.get(cluster()).Status.Conditions, names.ConditionDisksAwaitConsent); c != nil {
+	if c := cephv1.FindCondition(s.get(cluster()).Status.Conditions, names.ConditionDisksAwaitConsent); c != nil {
 		return c.Message
 	}
 	return ""
@@ -147,7 +147,7 @@ func TestAdoptionTakesNoDisk(t *testing.T) {
 		join := func(name, machine string) *corev1.Node {
 			s.Sim.AddNode(name)
 			s.insert(name + "/sdc")
-			node := s.fixture.get(&corev1.Node{Name: name})
+			node := s.get(&corev1.Node{Name: name})
 			node.Status.NodeInfo.MachineID = machine
 			s.check(s.Client.Status().Update(t.Context(), node))
 			return node

@@ -78,7 +78,7 @@ func (g gitOps) reconcile() {
 	g.T.Helper()
 	g.fixture.reconcile()
 	changed := false
-	for _, d := range g.fixture.list(&appsv1.DaemonSet{}) {
+	for _, d := range g.list(&appsv1.DaemonSet{}) {
 		if d.Status.ObservedGeneration < d.Generation {
 			changed = true
 			d.Status = appsv1.DaemonSetStatus{ObservedGeneration: d.Generation, DesiredNumberScheduled: 3, UpdatedNumberScheduled: 3, NumberAvailable: 3}
@@ -215,14 +215,14 @@ func TestHealthOfEveryKind(t *testing.T) {
 		user := g.add("ceph.rook.io/v1", "CephObjectStoreUser", "ann",
 			`store: my-store, keys: [{accessKeyRef: {name: input, key: a}, secretKeyRef: {name: input, key: b}}]`)
 		g.reconcile()
-		g.expectHealth("with the Secret", "Current Healthy", g.fixture.get(user))
+		g.expectHealth("with the Secret", "Current Healthy", g.get(user))
 		g.check(g.Client.Delete(t.Context(), secret))
 		topic := g.add("ceph.rook.io/v1", "CephBucketTopic", "kafka", `objectStoreName: my-store, objectStoreNamespace: rook-ceph,
   endpoint: {kafka: {uri: "kafka://broker:9092", useSSL: true, userSecretRef: {name: input, key: a}, passwordSecretRef: {name: input, key: b}}}`)
 		g.reconcile()
 		g.reconcile()
 		// The Secret may be part of the same sync, which Degraded would end.
-		g.expectHealth("without the Secret", "InProgress Progressing", g.fixture.get(user), g.fixture.get(topic))
+		g.expectHealth("without the Secret", "InProgress Progressing", g.get(user), g.get(topic))
 		g.equal("phases", "ReconcileFailed ReconcileFailed", phase(user)+" "+phase(topic))
 	})
 
@@ -240,7 +240,7 @@ func TestHealthOfEveryKind(t *testing.T) {
 		}
 		g.reconcile()
 		for _, o := range early {
-			g.expectHealth("waiting", "InProgress Progressing", g.fixture.get(o))
+			g.expectHealth("waiting", "InProgress Progressing", g.get(o))
 		}
 		g.equal("phase of the zone group", "Reconciling", phase(early[0]))
 	})
@@ -259,11 +259,11 @@ func TestHealthOfEveryKind(t *testing.T) {
 
 		g.patch(cl, `spec: {cephVersion: {image: ""}}`)
 		g.reconcile()
-		g.expectHealth("refused", "InProgress Degraded", g.fixture.get(cl))
+		g.expectHealth("refused", "InProgress Degraded", g.get(cl))
 		g.equal("phase", "Failure", phase(cl))
 		g.check(g.Client.Delete(t.Context(), cl))
 		g.reconcile()
-		g.expectHealth("deletion is blocked", "Terminating Progressing", g.fixture.get(cl))
+		g.expectHealth("deletion is blocked", "Terminating Progressing", g.get(cl))
 	})
 }
 

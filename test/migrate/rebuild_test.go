@@ -199,7 +199,7 @@ func (term terminal) finish() {
 	term.reconcile()
 	term.expectText("the check after the last steps", string(term.sh("kubectl castellan migrate check")), "The migration is finished")
 	if !term.Before(20) {
-		term.fixture.get(&csiv1.CephConnection{ObjectMeta: meta("east")})
+		term.get(&csiv1.CephConnection{ObjectMeta: meta("east")})
 	}
 
 	if !term.Before(18) && term.Before(20) {
@@ -208,7 +208,7 @@ func (term terminal) finish() {
 		// The deletion waits for the operator, which this test runs only between commands.
 		term.sh("kubectl castellan migrate check | grep -o 'kubectl -n rook-ceph delete operatorconfigs[^`]*' | sed 's/$/ --wait=false/' | bash")
 		term.reconcile()
-		term.equal("the OperatorConfigs that are left", 0, len(term.fixture.list(&csiv1.OperatorConfig{})))
+		term.equal("the OperatorConfigs that are left", 0, len(term.list(&csiv1.OperatorConfig{})))
 		term.equal("restarted without Rook's OperatorConfig", "", term.restarted(before))
 	}
 }

@@ -102,7 +102,7 @@ func TestDecidingLaterGivesNoPendingPVCAnEmptyVolume(t *testing.T) {
 	lost.options.DecideLater = true
 	lost.refuses("these claims would get EMPTY storage: rook-ceph/data", lost.restore)
 
-	lost.must(lost.Client.Delete(t.Context(), lost.world.get[corev1.PersistentVolumeClaim]("data")))
+	lost.must(lost.Client.Delete(t.Context(), lost.get[corev1.PersistentVolumeClaim]("data")))
 	lost.options.Confirm = ""
 	lost.refuses("gets EMPTY storage: confirm it", lost.restore)
 

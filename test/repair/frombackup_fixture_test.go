@@ -61,7 +61,7 @@ func withoutKubernetes(t *testing.T) *lostCluster {
 	}
 
 	// The old cluster has a pool with 2 replicas, a Secret that the pool owns, and the PVC data with its volume old.
-	lost.patch(lost.world.get[cephv1.CephCluster]("c"), `{"spec":{"dataDirHostPath":"/d","network":{"provider":"host"},"storage":{"nodes":[{"name":"old0"}]}}}`)
+	lost.patch(lost.get[cephv1.CephCluster]("c"), `{"spec":{"dataDirHostPath":"/d","network":{"provider":"host"},"storage":{"nodes":[{"name":"old0"}]}}}`)
 	pool := &cephv1.CephBlockPool{ObjectMeta: named("pool"), Status: cephv1.CephBlockPoolStatus{PoolID: 3}}
 	pool.Spec.Replicated.Size = 2
 	pool.Finalizers = []string{"cephblockpool.ceph.rook.io"}
@@ -175,7 +175,7 @@ func (lost *lostCluster) exec(ctx context.Context, pod *corev1.Pod, container st
 // logIn fails while the Secret has another key than the mon, whose pod is ready all the same.
 func (lost *lostCluster) logIn(context.Context, string) (ceph.Commander, error) {
 	if id, _ := identity.Parse(lost.world.get[corev1.Secret](identity.Secret).Data); !id.Key.Equal(lost.id.Key) {
-		lost.patch(lost.world.get[corev1.Pod]("rook-ceph-mon-b-x"), `{"status":{"conditions":[{"type":"Ready","status":"True"}]}}`)
+		lost.patch(lost.get[corev1.Pod]("rook-ceph-mon-b-x"), `{"status":{"conditions":[{"type":"Ready","status":"True"}]}}`)
 		return nil, errors.New("authentication failed")
 	}
 	return ceph.Func(lost.ceph), nil
@@ -197,18 +197,18 @@ func (lost *lostCluster) loseStores() {
 // checkHarmless fails if the operator or a provisioner would do harm in the present state: start an empty cluster, run before the
 // hosts are renamed, drop a replica of the pool, or give the PVC an empty volume.
 func (lost *lostCluster) checkHarmless() {
-	if lost.world.get[cephv1.CephCluster]("c") != nil {
-		if list := lost.world.get[corev1.ConfigMap](endpoints.ConfigMap); lost.world.get[corev1.Secret](identity.Secret) == nil || list == nil || list.Data[endpoints.JoinedKey] == "" {
+	if lost.get[cephv1.CephCluster]("c") != nil {
+		if list := lost.get[corev1.ConfigMap](endpoints.ConfigMap); lost.get[corev1.Secret](identity.Secret) == nil || list == nil || list.Data[endpoints.JoinedKey] == "" {
 			lost.t.Error("the CephCluster lacks its identity")
 		}
 		if !lost.repairing() && !strings.Contains(fmt.Sprint(lost.changes), "rename-bucket") {
 			lost.t.Error("the operator is not paused")
 		}
-		if !lost.repairing() && lost.world.get[cephv1.CephBlockPool]("pool").Spec.Replicated.Size != 3 {
+		if !lost.repairing() && lost.get[cephv1.CephBlockPool]("pool").Spec.Replicated.Size != 3 {
 			lost.t.Error("the operator would take a replica from the pool, which has 3")
 		}
 	}
-	if lost.world.get[corev1.PersistentVolumeClaim]("data") != nil {
+	if lost.get[corev1.PersistentVolumeClaim]("data") != nil {
 		lost.must(lost.Get(lost.t.Context(), client.ObjectKey{Name: "old"}, &corev1.PersistentVolume{}))
 	}
 }
@@ -218,7 +218,7 @@ func (lost *lostCluster) checkOSDsHandedOver() {
 	lost.t.Helper()
 	lost.contains(lost.deployments(), "!osd")
 	for id, node := range []string{"new0", "new1"} {
-		found, err := reports.Records(lost.world.get[corev1.ConfigMap](osdspec.StatusMap(node)))
+		found, err := reports.Records(lost.get[corev1.ConfigMap](osdspec.StatusMap(node)))
 		if err != nil || len(found) == 0 || found[0].ID != id {
 			lost.t.Errorf("the report of %s has %v, %v; want osd.%d", node, found, err, id)
 		}

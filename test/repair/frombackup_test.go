@@ -71,7 +71,7 @@ func TestRestoreGivesAPendingPVCItsVolume(t *testing.T) {
 	lost := withoutKubernetes(t)
 	lost.add(&corev1.PersistentVolumeClaim{ObjectMeta: named("data")})
 	lost.succeeds(lost.restore)
-	lost.contains(lost.world.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName, "old")
+	lost.contains(lost.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName, "old")
 }
 
 // A GitOps tool has applied the CephCluster. The operator has started no cluster for it, because of the stores on the nodes.
@@ -102,7 +102,7 @@ func TestRestoreFromAMonOnAPVC(t *testing.T) {
 
 	lost.found["rook-ceph-mon-b"] = &wire.Survey{Stores: stores}
 	lost.succeeds(lost.restore)
-	lost.contains(lost.world.get[appsv1.Deployment]("rook-ceph-mon-b").Spec.Template.String(), "ClaimName:rook-ceph-mon-b")
+	lost.contains(lost.get[appsv1.Deployment]("rook-ceph-mon-b").Spec.Template.String(), "ClaimName:rook-ceph-mon-b")
 }
 
 func TestRestoreSparesAClusterThatAppearsDuringThePrompt(t *testing.T) {

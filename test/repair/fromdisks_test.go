@@ -62,11 +62,11 @@ func withoutBackup(t *testing.T) *lostCluster {
 }
 
 func (lost *lostCluster) cluster() *cephv1.CephCluster {
-	return lost.world.get[cephv1.CephCluster]("c")
+	return lost.get[cephv1.CephCluster]("c")
 }
 
 func (lost *lostCluster) volumeOfData() string {
-	return lost.world.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName
+	return lost.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName
 }
 
 // claimsAreHeld reports whether the operator keeps the CSI drivers and the bucket claims waiting.
@@ -77,7 +77,7 @@ func (lost *lostCluster) claimsAreHeld() bool {
 // checkNothingEmpty fails if the operator would now start mons that have no store, or the PVC could get a new volume.
 func (lost *lostCluster) checkNothingEmpty() {
 	lost.t.Helper()
-	secret := lost.world.get[corev1.Secret](identity.Secret)
+	secret := lost.get[corev1.Secret](identity.Secret)
 	if secret == nil || string(secret.Data["fsid"]) != lost.id.FSID {
 		return // the operator waits for the user, or runs the second cluster
 	}
@@ -414,7 +414,7 @@ func TestRestoreFromDisksSparesAClusterThatStartsDuringThePrompt(t *testing.T) {
 func TestRestoreFromDisksStartsOverWithoutAnIdentity(t *testing.T) {
 	lost := withoutBackup(t)
 	lost.succeeds(lost.restore)
-	secret := lost.world.get[corev1.Secret](identity.Secret)
+	secret := lost.get[corev1.Secret](identity.Secret)
 	lost.patch(secret, `{"metadata":{"finalizers":null}}`)
 	lost.must(lost.Client.Delete(t.Context(), secret))
 

@@ -18,7 +18,7 @@ func TestUndecidedVolumesKeepTheDriversWaiting(t *testing.T) {
 			lost := withoutBackup(t)
 			lost.volumes[0].PVC = ""
 			if !applied {
-				lost.must(lost.Client.Delete(t.Context(), lost.world.get[corev1.PersistentVolumeClaim]("data")))
+				lost.must(lost.Client.Delete(t.Context(), lost.get[corev1.PersistentVolumeClaim]("data")))
 			}
 			lost.stopAt("volumes")
 
@@ -44,7 +44,7 @@ func TestRestoreDoesNotChooseTheClusterWithoutOSDs(t *testing.T) {
 	var out strings.Builder
 	lost.plugin.Err = &out
 	_, err := lost.restore(lost.world)
-	if secret := lost.world.get[corev1.Secret](identity.Secret); secret != nil && string(secret.Data["fsid"]) == otherFSID {
+	if secret := lost.get[corev1.Secret](identity.Secret); secret != nil && string(secret.Data["fsid"]) == otherFSID {
 		t.Errorf("the empty cluster was chosen, although the disks belong to %s (error: %v):\n%s", lost.id.FSID, err, &out)
 	}
 }

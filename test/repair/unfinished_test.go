@@ -117,7 +117,7 @@ func TestSecondRestoreCreatesWhatWasRefused(t *testing.T) {
 
 	lost.changes = nil
 	lost.must(lost.succeeds(lost.restore).Err())
-	lost.contains(lost.world.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName, "old")
+	lost.contains(lost.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName, "old")
 	if !lost.exists(claim) || !lost.exists(keys) || keys.GetOwnerReferences()[0].UID != claim.GetUID() {
 		t.Errorf("the keys have the owners %v, want the new claim", keys.GetOwnerReferences())
 	}
@@ -133,7 +133,7 @@ func TestRestoreSparesAPVCWithAnotherVolume(t *testing.T) {
 	lost := withoutKubernetes(t)
 	lost.add(&corev1.PersistentVolumeClaim{ObjectMeta: named("data"), Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "empty"}})
 	lost.contains(lost.succeeds(lost.restore), "rook-ceph/data exists with another volume")
-	lost.contains(lost.world.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName, "empty")
+	lost.contains(lost.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName, "empty")
 }
 
 // The API server refuses the backup's pool. Both remedies in the error work: --skip, and creating the pool by hand.
@@ -216,7 +216,7 @@ func TestAbortOnceCephIsBack(t *testing.T) {
 	}
 	lost.checkOSDsHandedOver()
 	lost.succeeds(lost.restore)
-	lost.contains(lost.world.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName, "old")
+	lost.contains(lost.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName, "old")
 }
 
 // A rebuild is cancelled after it has installed its store as mon c. A plain restore must not start from that incomplete store.
@@ -264,14 +264,14 @@ func TestAbortLeavesNoStoreThatIsBehindTheOSDs(t *testing.T) {
 func TestAbortSparesAClusterThatWasResumedByHand(t *testing.T) {
 	lost := withoutKubernetes(t)
 	lost.stopAt("pools")
-	lost.patch(lost.world.get[cephv1.CephCluster]("c"), `{"metadata":{"annotations":{"`+names.MonRepairAnnotation+`":null}}}`)
+	lost.patch(lost.get[cephv1.CephCluster]("c"), `{"metadata":{"annotations":{"`+names.MonRepairAnnotation+`":null}}}`)
 	lost.refuses("the operator has taken over", lost.restore)
 	lost.succeeds(lost.abort)
-	if mon := lost.world.get[appsv1.Deployment]("rook-ceph-mon-b"); mon == nil || *mon.Spec.Replicas != 1 {
+	if mon := lost.get[appsv1.Deployment]("rook-ceph-mon-b"); mon == nil || *mon.Spec.Replicas != 1 {
 		t.Fatal("want the mon to keep running")
 	}
 	lost.succeeds(lost.restore)
-	lost.contains(lost.world.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName, "old")
+	lost.contains(lost.get[corev1.PersistentVolumeClaim]("data").Spec.VolumeName, "old")
 }
 
 func TestAbortWithAKindThatIsNotInstalled(t *testing.T) {

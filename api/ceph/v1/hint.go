@@ -35,13 +35,12 @@ func WithHint(message, hint string) string {
 // SplitHint cannot tell a forged remedy from a real one. So each part of the text must be our own words, a valid name,
 // a result of WithHint, or a message that the operator has stored in a status.
 func SplitHint(text string) (message, hint string) {
-	start := strings.LastIndex(text, hintMarker)
-	if start < 0 {
+	before, rest, ok := strings.CutLast(text, hintMarker)
+	if !ok {
 		return text, ""
 	}
 
 	// The hint may contain parentheses, so look for the one that closes the marker's.
-	rest := text[start+len(hintMarker):]
 	depth := 1
 	for i, char := range rest {
 		switch char {
@@ -51,7 +50,7 @@ func SplitHint(text string) (message, hint string) {
 			depth--
 		}
 		if depth == 0 {
-			return text[:start] + rest[i+1:], rest[:i]
+			return before + rest[i+1:], rest[:i]
 		}
 	}
 	return text, ""

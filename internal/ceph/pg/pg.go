@@ -61,12 +61,7 @@ func (p PG) Has(word string) bool { return HasState(p.State, word) }
 
 // HasState reports whether a flag is in a state joined by plus signs.
 func HasState(state, word string) bool {
-	for _, w := range strings.Split(state, "+") {
-		if w == word {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(strings.Split(state, "+"), word)
 }
 
 // Clean reports whether a PG of that state has all its copies: active and clean,

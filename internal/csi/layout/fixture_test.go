@@ -250,7 +250,7 @@ func render(t *testing.T, o *layout.Objects) map[string]string {
 	out := map[string]string{}
 	v := reflect.ValueOf(*o)
 	for i := range v.NumField() {
-		obj, ok := v.Field(i).Interface().(runtime.Object)
+		obj, ok := reflect.TypeAssert[runtime.Object](v.Field(i))
 		if !ok || v.Field(i).IsNil() {
 			continue
 		}

@@ -36,7 +36,7 @@ func dialVault(ctx context.Context, settings kms.Config, jwtFile string) (kms.St
 	if err != nil {
 		return nil, err
 	}
-	config.InsecureSkipVerify, _ = strconv.ParseBool(details["VAULT_SKIP_VERIFY"])
+	config.InsecureSkipVerify, _ = strconv.ParseBool(details["VAULT_SKIP_VERIFY"]) //nolint:gosec // only if the user asks for it
 
 	client, err := api.NewClient(&api.Config{
 		Address: details["VAULT_ADDR"], HttpClient: httpClient(config),

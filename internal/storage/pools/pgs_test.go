@@ -72,6 +72,9 @@ func poolsOfChart(t *testing.T) []Desired {
 		t.Fatal(err)
 	}
 
+	// The chart's templates give this pool its layout.
+	values.CephObjectStores[0].Spec.DataPool.Replicated.Size = 3
+
 	storeMetadata, storeData := cephv1.PoolNames("store")
 	all := []Desired{
 		{Name: "block", Field: "spec", Application: "rbd", Spec: values.CephBlockPools[0].Spec},

@@ -36,7 +36,7 @@ func (v *version) as(t reflect.Type) (client.Object, error) {
 	if o, ok := v.decoded.Load(t); ok {
 		return o.(client.Object), nil
 	}
-	o, ok := reflect.New(t).Interface().(client.Object)
+	o, ok := reflect.TypeAssert[client.Object](reflect.New(t))
 	if !ok {
 		return nil, fmt.Errorf("reading as %v: not an object", t)
 	}

@@ -47,7 +47,7 @@ func method(name string, argument any, words ...string) kittest.Act {
 		}
 
 		out := reflect.ValueOf(client).MethodByName(name).Call(in)
-		err, _ := out[len(out)-1].Interface().(error)
+		err, _ := reflect.TypeAssert[error](out[len(out)-1])
 		reply, _ := json.Marshal(out[0].Interface()) // the clients' types always encode
 		return Match(string(reply), err, words...)
 	})

@@ -188,7 +188,7 @@ func (p parameter) check(value string) (problem, hint string) {
 		return problem, fmt.Sprintf("use a whole number from %d to %d", int64(p.lo), int64(p.hi))
 	case pgBound:
 		n, problem := validate.Int(value, 0, maxPGs)
-		if bits.OnesCount64(uint64(n)) > 1 { //nolint:gosec // only the bits matter
+		if bits.OnesCount64(uint64(n)) > 1 {
 			problem = cmp.Or(problem, value+" is not a power of two")
 		}
 		return problem, "use a power of two such as 32, or 0 for no bound"

@@ -83,7 +83,7 @@ func (b *Builder) S3() {
 	var form strings.Builder
 	form.WriteString("Action=CreateTopic&Name=events")
 	for i, pair := range [][2]string{{"push-endpoint", uri}, {"OpaqueData", ""}, {"persistent", "false"}, {"verify-ssl", "true"}, {"cloudevents", "false"}} {
-		form.WriteString(fmt.Sprintf("&Attributes.entry.%d.key=%s&Attributes.entry.%[1]d.value=%[3]s", i+1, pair[0], pair[1]))
+		fmt.Fprintf(&form, "&Attributes.entry.%d.key=%s&Attributes.entry.%[1]d.value=%[3]s", i+1, pair[0], pair[1])
 	}
 	b.request(adminKey, "POST / "+form.String())
 	b.request("CLAIM", "PUT /photos?notification <NotificationConfiguration><TopicConfiguration><Id>uploads</Id><Topic>"+arn+

@@ -562,7 +562,7 @@ func siblingsSuffix(set *plan.Set, id int) string {
 	var list strings.Builder
 	for _, member := range set.Members {
 		if member.ID != id {
-			list.WriteString(fmt.Sprintf(", osd.%d", member.ID))
+			fmt.Fprintf(&list, ", osd.%d", member.ID)
 		}
 	}
 	return ", together with " + list.String()[2:]

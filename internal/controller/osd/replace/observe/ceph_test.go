@@ -71,8 +71,8 @@ func TestTheWeightDoesNotWaitForTheFirstReport(t *testing.T) {
 			}
 			osd, _ := osdMap.Find(id)
 
-			s := facts{ID: id, Exists: true, Up: bool(osd.Up), In: bool(osd.In), UUID: osd.UUID}
-			s.Saved = &plan.SavedState{UUID: "old", Replaced: osd.UUID, Record: wire.OSD{ID: id}, Before: plan.Before{CrushWeight: 1, Bytes: tib}}
+			s := facts{ID: id, Exists: true, Up: bool(osd.Up), In: bool(osd.In), UUID: osd.UUID,
+				Saved: &plan.SavedState{UUID: "old", Replaced: osd.UUID, Record: wire.OSD{ID: id}, Before: plan.Before{CrushWeight: 1, Bytes: tib}}}
 			s.readDesiredWeight(t.Context(), &view.View{Cluster: access.Cluster{Ceph: cephWithoutUsage{fakeCeph}}})
 			if (s.WeightProblem != "") != c.wantWait || s.DesiredWeight != c.wantWeight {
 				t.Errorf("DesiredWeight = %v with the problem %q, want %v and a problem: %t", s.DesiredWeight, s.WeightProblem, c.wantWeight, c.wantWait)
