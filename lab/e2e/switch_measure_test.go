@@ -240,7 +240,7 @@ func (s *rookSwitch) measurePauses(t *testing.T, step string, mount bool, disrup
 			longest = volumeTimes{max(longest.bound, took.bound), max(longest.written, took.written)}
 		}
 	}()
-	t.Cleanup(func() { _ = <-ended }) // if disrupt ends the test
+	t.Cleanup(func() { <-ended }) //nolint:errcheck // it only waits, in case disrupt ends the test
 
 	disrupt()
 	close(disrupted)
