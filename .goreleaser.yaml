@@ -8,6 +8,8 @@ snapshot:
 
 builds:
   - main: ./cmd/kubectl-castellan
+    # conda-forge's GoReleaser would parse the package with an older Go, which knows no generic methods.
+    no_main_check: true
     binary: kubectl-castellan
     env: [CGO_ENABLED=0]
     flags: [-trimpath, -buildvcs=false]
