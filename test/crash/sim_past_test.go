@@ -207,7 +207,7 @@ var pastFailures = map[string]history{
 		{"swap", 9, 4}, {"boot", 49, 8}, {"leave", 44, 8}, {"retention", 11, 0}, {"second operator", 23, 8},
 		{"swap", 23, 4}, {"leave", 18, 1}, {"leave", 56, 0}, {"expect progress", 0, 0},
 	}},
-	"a much smaller disk gets more than its share of few PGs": {shape{5, "raw, mixed domains, well filled, real disks, no serial numbers", "size 3"}, 0, 177, []event{
+	"a much smaller disk gets more than its share of few PGs": {shape{5, "raw, mixed domains, well filled, real disks, no serial numbers, 16 PGs", "size 3"}, 0, 177, []event{
 		{"leftovers", 41, 0}, {"container statuses", 0, 0}, {"boot", 51, 2}, {"boot", 0, 0}, {"upgrade", 12, 0},
 		{"second operator", 10, 0}, {"mon volumes", 39, 0}, {"write", 15, 8}, {"remove", 22, 0}, {"slow starts", 8, 8},
 		{"move disk", 13, 2}, {"boot", 27, 2}, {"write", 50, 1}, {"boot", 26, 1}, {"break", 46, 1},

@@ -60,6 +60,8 @@ const (
 	onHostNetwork = "host network"
 	// mixedDomains adds a pool with the failure domain osd, and enough copies to spare a node.
 	mixedDomains = "mixed domains"
+	// fewPGs gives the block pools 16 PGs, where they would start with 32. A recorded history may depend on their placement.
+	fewPGs = "16 PGs"
 	// onSquid starts with Ceph 19.2.3, so that the upgrade is one to another major release.
 	onSquid = "Ceph 19"
 	// oneDisk gives each of three nodes one OSD, so that none can be drained.
@@ -454,11 +456,16 @@ func (s shape) children(f *fixture) []client.Object {
 		other.Spec.FailureDomain = "zone"
 	}
 
+	if s.has(fewPGs) {
+		p.Spec.Parameters = map[string]string{"pg_num_min": "16"}
+	}
+
 	var objects []client.Object
 	if s.has(mixedDomains) {
 		overOSDs := &cephv1.CephBlockPool{ObjectMeta: named("over-osds")}
 		overOSDs.Spec.FailureDomain = "osd"
 		overOSDs.Spec.Replicated.Size = 4
+		overOSDs.Spec.Parameters = p.Spec.Parameters
 		objects = append(objects, overOSDs)
 	}
 
