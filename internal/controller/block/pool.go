@@ -17,7 +17,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/access/child"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -76,7 +75,7 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 	if observed.State, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, desired); err != nil {
 		return observed, err
 	}
-	observed.MgrVersion = pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion)
+	observed.AddStatus(ctx, cluster.Object, cluster.Pods.CephVersion)
 	current, exists := observed.Pool(desired.Name)
 	if observed.OtherOwner, err = c.otherUser(ctx, obj, current); err != nil {
 		return observed, err

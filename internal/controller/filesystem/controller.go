@@ -27,7 +27,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -122,7 +121,7 @@ func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesys
 	if observed.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, desiredPools(filesystem)...); err != nil {
 		return observed, err
 	}
-	observed.pools.MgrVersion = pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion)
+	observed.pools.AddStatus(ctx, cluster.Object, cluster.Pods.CephVersion)
 
 	if observed.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
 		return observed, err

@@ -177,7 +177,7 @@ func (s State) ensureProfile(desired Desired) (do []kit.Action) {
 	want := pool.Profile{
 		"k": fmt.Sprint(erasure.DataChunks), "m": fmt.Sprint(erasure.CodingChunks),
 		"plugin":     cmp.Or(erasure.Algorithm, s.Profiles["default"]["plugin"], "jerasure"),
-		"crush-root": root, "crush-device-class": class, "crush-failure-domain": desired.Spec.EffectiveFailureDomain(),
+		"crush-root": root, "crush-device-class": class, "crush-failure-domain": s.failureDomain(desired),
 		"crush-num-failure-domains":     fmt.Sprint(erasure.CrushNumFailureDomains),
 		"crush-osds-per-failure-domain": fmt.Sprint(erasure.CrushOSDsPerFailureDomain),
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -88,8 +89,19 @@ type State struct {
 	Root string
 	// Stretch is true if the spec asks for stretch mode or Ceph is in it.
 	Stretch bool
-	// MgrVersion selects the warnings about the autoscaler. Observe leaves it to a caller that plans.
+	// MgrVersion selects the warnings about the autoscaler. See AddStatus.
 	MgrVersion release.Version
+	// Installing is true while a new cluster gets its first OSDs. See AddStatus.
+	Installing bool
+}
+
+// installationTime limits State.Installing, so that one disk that never arrives does not hold back the pools for good.
+const installationTime = 20 * time.Minute
+
+// AddStatus adds what Plan needs of the CephCluster's status. accepted is the cluster's Ceph version as a label.
+func (s *State) AddStatus(ctx context.Context, cl *cephv1.CephCluster, accepted string) {
+	s.MgrVersion = pods.ServedVersion(cl, accepted)
+	s.Installing = cl.Status.Phase != cephv1.ConditionReady && kit.Now(ctx).Sub(cl.CreationTimestamp.Time) < installationTime
 }
 
 // ObserveLayout is Observe without Usage and UnknownParameters, and so needs no mgr.

@@ -46,7 +46,7 @@ func (s State) namedRule(desired Desired) string {
 // and the layout of the replicas or chunks.
 func (s State) desiredRule(desired Desired) crush.Rule {
 	root, class := s.rootAndClass(desired)
-	domain := desired.Spec.EffectiveFailureDomain()
+	domain := s.failureDomain(desired)
 	ec := desired.Spec.ErasureCoded
 	replicated := desired.Spec.Replicated
 
@@ -168,7 +168,7 @@ func (s State) ensureRule(desired Desired) (string, []kit.Action) {
 
 	want.Name = s.newRuleName(desired)
 	root, class := s.rootAndClass(desired)
-	domain := desired.Spec.EffectiveFailureDomain()
+	domain := s.failureDomain(desired)
 	_, exists := s.Pools[desired.Name]
 
 	// Ceph's own commands are used where they can create the rule. The one for erasure coding reads the pool's profile,
@@ -211,7 +211,7 @@ func (s State) newRuleName(desired Desired) string {
 	}
 
 	_, class := s.rootAndClass(desired)
-	base := strings.TrimSuffix(desired.Name+"_"+desired.Spec.EffectiveFailureDomain()+"_"+class, "_")
+	base := strings.TrimSuffix(desired.Name+"_"+s.failureDomain(desired)+"_"+class, "_")
 	name := base
 	for n := 2; taken(name); n++ {
 		name = base + "_" + strconv.Itoa(n)

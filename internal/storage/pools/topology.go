@@ -125,6 +125,10 @@ func (s State) checkTopology(desired Desired) *kit.Wait {
 			Hint: "if this lasts, run kubectl castellan why cluster", For: 2 * time.Second}
 	}
 
+	if wait := s.awaitZones(desired); wait != nil && !exists {
+		return wait
+	}
+
 	refuseSpec := func(field, problem string) *kit.Wait {
 		message, hint := cephv1.SplitHint(problem)
 		return &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: desired.Field + "." + field + ": " + message, Hint: hint, For: 5 * time.Second, Blocked: true}
@@ -194,7 +198,7 @@ func (s State) unknownName(desired Desired) (field, problem string) {
 	if !slices.ContainsFunc(s.Crush.Buckets, func(b crush.Bucket) bool { return b.Name == root }) {
 		return "crushRoot", cephv1.WithHint("root item "+root+" does not exist", "name a root that exists: kubectl castellan ceph osd tree")
 	}
-	if domain := desired.Spec.EffectiveFailureDomain(); !s.hasType(domain) {
+	if domain := s.failureDomain(desired); !s.hasType(domain) {
 		return "failureDomain", "unknown type " + domain + "; use a CRUSH type such as osd, host, rack or zone"
 	}
 	if sub := desired.Spec.Replicated.SubFailureDomain; sub != "" && !s.hasType(sub) {
@@ -306,7 +310,7 @@ func (s State) redundancyWarning(desired Desired, have pool.Detail) string {
 		return ""
 	}
 	root, _ := s.rootAndClass(desired)
-	domain := desired.Spec.EffectiveFailureDomain()
+	domain := s.failureDomain(desired)
 	primary := s.domains(subtree(root, hybrid.PrimaryDeviceClass), domain)
 	secondary := s.domains(subtree(root, hybrid.SecondaryDeviceClass), domain)
 	if primary.Intersection(secondary).Len() == 0 {

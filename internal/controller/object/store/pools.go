@@ -17,7 +17,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/access/child"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
@@ -103,7 +102,7 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 
 	s.neighbors = s.findNeighbors(owner, blockPools.Items)
 	s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, s.ownPools()...)
-	s.pools.MgrVersion = pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion)
+	s.pools.AddStatus(ctx, cluster.Object, cluster.Pods.CephVersion)
 	return err
 }
 

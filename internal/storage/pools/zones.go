@@ -1,0 +1,56 @@
+package pools
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// This file chooses the failure domain of a pool whose spec names none.
+
+const zoneType = "zone"
+
+// zonesNeeded is at least three, so that a pool with fewer replicas can later be given three.
+func (d Desired) zonesNeeded() int { return max(d.size(), 3) }
+
+// failureDomain returns the CRUSH type that separates a pool's replicas or chunks. Unless the spec names one, a new pool
+// gets zones if it can, and an existing pool keeps them, so that this default never moves data.
+func (s State) failureDomain(desired Desired) string {
+	if desired.Spec.FailureDomain == "" && s.spreadsOverZones(desired) {
+		return zoneType
+	}
+	return desired.Spec.EffectiveFailureDomain()
+}
+
+// spreadsOverZones reports whether each replica or chunk has a zone of its own, or could have in a new pool.
+func (s State) spreadsOverZones(desired Desired) bool {
+	if have, exists := s.Pools[desired.Name]; exists {
+		_, current := s.Placement(have)
+		return current == zoneType
+	}
+
+	// Every OSD must be in a zone, because CRUSH gives up a replica for which it has picked a host outside them.
+	tree := subtree(s.rootAndClass(desired))
+	outside := s.domains(tree, "osd")
+	for _, bucket := range s.Crush.Buckets {
+		if bucket.TypeName == zoneType {
+			outside = outside.Difference(s.domains(bucket.Name, "osd"))
+		}
+	}
+	return outside.Len() == 0 && s.domains(tree, zoneType).Len() >= desired.zonesNeeded()
+}
+
+// awaitZones holds back a new pool while the cluster's OSDs still appear, zone by zone.
+func (s State) awaitZones(desired Desired) *kit.Wait {
+	zones := s.domains(s.Root, zoneType).Len()
+	if !s.Installing || desired.Spec.FailureDomain != "" || zones == 0 || zones >= desired.zonesNeeded() {
+		return nil
+	}
+
+	return &kit.Wait{
+		Reason: ReasonNoOSDs, For: 2 * time.Second,
+		Message: fmt.Sprintf("pool %s waits for the cluster's other OSDs, because it can spread over zones if they are in %d", desired.Name, desired.zonesNeeded()),
+		Hint:    "if this lasts, run kubectl castellan why cluster, or set " + desired.Field + ".failureDomain",
+	}
+}
