@@ -155,10 +155,11 @@ func (s *rookSwitch) replaceOperator(t *testing.T) {
 	s.checkWriters(t, "replace-operator")
 }
 
-// finish makes the installation an ordinary one. That restarts the drivers, but none of Ceph's daemons.
+// finish makes the installation an ordinary one. That restarts the drivers and the mons, but no other daemon.
 func (s *rookSwitch) finish(t *testing.T) {
+	const otherDaemons = cephDaemons + ",app!=rook-ceph-mon"
 	s.beforePluginsRestart(t)
-	daemons := s.containers(t, cephDaemons)
+	daemons := s.containers(t, otherDaemons)
 
 	s.measurePauses(t, "finish", build.OtherCSI(), func() {
 		s.follow(t, guide.Migration.Section(t, "Install the drivers chart")...)
@@ -167,7 +168,7 @@ func (s *rookSwitch) finish(t *testing.T) {
 		s.untilSettled(t)
 	})
 
-	s.expectNoRestart(t, cephDaemons, daemons)
+	s.expectNoRestart(t, otherDaemons, daemons)
 	s.sh.expect(t, "kubectl castellan -n rook-ceph migrate check", 0, "The migration is finished")
 	s.untilPrints(t, "true true", "get", "csidrivers", "-o", "jsonpath={.items[*].spec.podInfoOnMount}")
 }
