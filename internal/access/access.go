@@ -103,8 +103,8 @@ type Cluster struct {
 	// BootstrappedFor is the UID of the CephCluster the identity was created for, or "" if
 	// unknown.
 	BootstrappedFor types.UID
-	// GuardsDrains is the cluster's default for managePodBudgets.
-	GuardsDrains bool
+	// SafeDefaults is true if the cluster has names.SafeDefaultsAnnotation.
+	SafeDefaults bool
 	// Restore is what an unfinished restore has recorded on the Secret.
 	Restore identity.Restore
 
@@ -201,12 +201,16 @@ func (r Reader) open(ctx context.Context, from client.Reader, cl *cephv1.CephClu
 	cluster.Object = cl
 	cluster.Pods = pods.Cluster(cl, r.Operator, cluster.Settings, cluster.Identity.FSID, accepted.Version)
 	cluster.Pods.CephImage = cmp.Or(accepted.Image, cluster.Pods.CephImage)
+	if cluster.SafeDefaults {
+		cluster.Pods.PriorityClasses = podspec.DefaultPriorityClasses(cl.Spec.PriorityClassNames)
+		cluster.Pods.ZoneLabel = cl.Spec.Mon.EffectiveFailureDomainLabel()
+	}
 	return cluster, nil
 }
 
 // ManagesPodBudgets reports whether the operator manages the cluster's PodDisruptionBudgets.
 func (c Cluster) ManagesPodBudgets() bool {
-	return ptr.Deref(c.Object.Spec.DisruptionManagement.ManagePodBudgets, c.GuardsDrains)
+	return ptr.Deref(c.Object.Spec.DisruptionManagement.ManagePodBudgets, c.SafeDefaults)
 }
 
 // Budget returns the disruption budget of a cluster for the current reconcile.
@@ -313,7 +317,7 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 		cluster.Protected = slices.Contains(secret.Finalizers, names.DisasterProtectionFinalizer)
 		cluster.Deleted = !secret.DeletionTimestamp.IsZero()
 		cluster.BootstrappedFor = types.UID(secret.Annotations[names.BootstrappedForAnnotation])
-		cluster.GuardsDrains = secret.Annotations[names.GuardsDrainsAnnotation] == "true"
+		cluster.SafeDefaults = secret.Annotations[names.SafeDefaultsAnnotation] == "true"
 		cluster.Restore = identity.RestoreOf(secret.Annotations)
 		cluster.Identity, err = identity.Parse(secret.Data)
 		if err != nil {

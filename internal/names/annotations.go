@@ -137,10 +137,10 @@ const (
 	// +on=Secret rook-ceph-mon +setBy=operator
 	BootstrappedForAnnotation = Prefix + "bootstrapped-for"
 
-	// GuardsDrainsAnnotation marks a cluster for which managePodBudgets is true unless it is set. Only a new cluster gets it,
-	// because the drains of an existing one could begin to wait.
-	// +on=Secret rook-ceph-mon +setBy=operator
-	GuardsDrainsAnnotation = Prefix + "guards-drains"
+	// SafeDefaultsAnnotation marks a cluster or CSI driver whose omitted managePodBudgets, priority classes and tolerations get safe
+	// values. Only a new one gets it, because the pods of an existing one would restart, and its drains could begin to wait.
+	// +on=Secret rook-ceph-mon, CSIDriver, DaemonSet of a node plugin +setBy=operator
+	SafeDefaultsAnnotation = Prefix + "safe-defaults"
 
 	// ImportedAnnotation is set once a CephCluster has used the Secret to connect to an external cluster.
 	// +on=Secret rook-ceph-mon +setBy=operator

@@ -119,6 +119,8 @@ func Deployment(cluster Cluster, daemon Daemon, pod corev1.PodSpec, user User) *
 		addLogCollector(&pod, cluster, daemon)
 	}
 
+	user.PriorityClass = cmp.Or(user.PriorityClass, cluster.PriorityClasses[daemon.Type])
+
 	// The Deployment gets only the user's annotations, so they are copied before the pod's own are added.
 	template := Template(Labels(cluster, daemon), pod, user)
 	userAnnotations := maps.Clone(template.Annotations)

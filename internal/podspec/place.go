@@ -30,6 +30,13 @@ func Place(pod *corev1.PodSpec, placement cephv1.Placement) {
 	pod.TopologySpreadConstraints = append(pod.TopologySpreadConstraints, placement.TopologySpreadConstraints...)
 }
 
+// PreferOtherZones spreads the pods with the given labels over the zones, as far as they fit.
+func (c Cluster) PreferOtherZones(pod *corev1.PodSpec, labels map[string]string) {
+	if c.ZoneLabel != "" {
+		AddAntiAffinity(pod, labels, c.ZoneLabel, false)
+	}
+}
+
 // AddAntiAffinity adds required or preferred anti-affinity to pods with the given labels.
 func AddAntiAffinity(pod *corev1.PodSpec, labels map[string]string, topologyKey string, required bool) {
 	if pod.Affinity == nil {

@@ -55,6 +55,10 @@ type Cluster struct {
 	CephUID int64
 	// UnreachableSeconds is the delay before a pod is evicted from an unreachable node.
 	UnreachableSeconds int64
+	// PriorityClasses are for the daemons whose resource names none.
+	PriorityClasses map[names.DaemonType]string
+	// ZoneLabel is the node label for PreferOtherZones. It is empty in a cluster whose pods were created without that preference.
+	ZoneLabel string
 	// RevisionHistoryLimit of Deployments, nil for Kubernetes' own.
 	RevisionHistoryLimit *int32
 	// LogCollector is nil when no log files are kept.

@@ -44,7 +44,7 @@ func TestOlderClusterKeepsItsDrainsUnguardedAndSaysSo(t *testing.T) {
 		}
 	}
 
-	w.patch(&corev1.Secret{Namespace: ns, Name: identity.Secret}, `{"metadata": {"annotations": {"`+names.GuardsDrainsAnnotation+`": null}}}`)
+	w.patch(&corev1.Secret{Namespace: ns, Name: identity.Secret}, `{"metadata": {"annotations": {"`+names.SafeDefaultsAnnotation+`": null}}}`)
 	w.settle()
 	expect("without the field", false, true)
 

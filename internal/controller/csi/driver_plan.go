@@ -31,12 +31,25 @@ func (s driverState) layoutInput(d *csiv1.Driver) layout.Input {
 		OperatorImage:        s.opt.OperatorImage,
 		OperatorPullPolicy:   s.opt.OperatorPullPolicy,
 	}
+	if s.hasSafeDefaults() {
+		in.Spec = layout.WithSafeDefaults(in.Spec)
+	}
+
 	// The accounts are known only after observePrerequisites.
 	if s.controllerAccount != "" {
 		in.Spec.ControllerPlugin.ServiceAccountName = &s.controllerAccount
 		in.Spec.NodePlugin.ServiceAccountName = &s.nodeAccount
 	}
 	return in
+}
+
+// hasSafeDefaults reports whether the driver is new, or was given names.SafeDefaultsAnnotation when it was.
+// Two objects have the annotation, because either may be deleted and created again.
+func (s driverState) hasSafeDefaults() bool {
+	if s.daemonSet != nil {
+		return metav1.HasAnnotation(s.daemonSet.ObjectMeta, names.SafeDefaultsAnnotation)
+	}
+	return s.csiDriver == nil || metav1.HasAnnotation(s.csiDriver.ObjectMeta, names.SafeDefaultsAnnotation)
 }
 
 // Plan implements kit.Controller.
@@ -96,6 +109,11 @@ func (*driverController) Plan(driver *csiv1.Driver, state driverState) kit.Plan 
 	state.keepEgress(objects.ControllerPolicy)
 	state.keepEgress(objects.AddonsPolicy)
 	state.keepMountSettings(objects)
+
+	if state.hasSafeDefaults() {
+		metav1.SetMetaDataAnnotation(&objects.DaemonSet.ObjectMeta, names.SafeDefaultsAnnotation, "true")
+		metav1.SetMetaDataAnnotation(&objects.CSIDriver.ObjectMeta, names.SafeDefaultsAnnotation, "true")
+	}
 
 	plan.Apply = objectsToApply(objects)
 	if state.oldPod != "" {

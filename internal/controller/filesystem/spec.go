@@ -78,6 +78,7 @@ func MDSDeployment(cluster podspec.Cluster, filesystem *cephv1.CephFilesystem, i
 	}
 	podspec.Place(&pod, user.Placement)
 	podspec.AddAntiAffinity(&pod, mdsLabels(filesystem), corev1.LabelHostname, false)
+	cluster.PreferOtherZones(&pod, mdsLabels(filesystem))
 	podspec.AddUnreachableToleration(&pod, cluster)
 
 	deployment := podspec.Deployment(cluster, daemon, pod, user)

@@ -145,7 +145,7 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 // asks the disruption budget for permission, and sets observed.StopAnswer.
 func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
 	stopBudget := c.Budget(ctx, cl, observed.Stored.Ceph)
-	stopBudget.UnguardedByDefault = !observed.Stored.GuardsDrains
+	stopBudget.UnguardedByDefault = !observed.Stored.SafeDefaults
 
 	inQuorum := map[string]bool{}
 	var unjoined []string

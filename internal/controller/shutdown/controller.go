@@ -203,7 +203,7 @@ func (c *Controller) noEvictions(ctx context.Context, cl *cephv1.CephCluster) (k
 		return kit.Plan{}, err
 	}
 	disruptions := c.Budget(ctx, cl, nil)
-	disruptions.UnguardedByDefault = !cluster.GuardsDrains
+	disruptions.UnguardedByDefault = !cluster.SafeDefaults
 	return disruptions.NoEvictions(ctx)
 }
 

@@ -6,6 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 // Built-in defaults for fields that neither the Driver nor the OperatorConfig sets.
@@ -58,6 +59,18 @@ func Merge(driver csiv1.DriverSpec, defaults *csiv1.DriverSpec) csiv1.DriverSpec
 		NodePlugin:         mergeNode(own.NodePlugin, shared.NodePlugin),
 		ControllerPlugin:   mergeController(own.ControllerPlugin, shared.ControllerPlugin),
 	}
+}
+
+// WithSafeDefaults completes the result of Merge for a new driver. A node without the node plugin can neither mount nor
+// unmount a volume, so that pod must outlast both a new taint and a shortage of memory.
+func WithSafeDefaults(merged csiv1.DriverSpec) csiv1.DriverSpec {
+	return Merge(merged, &csiv1.DriverSpec{
+		NodePlugin: &csiv1.NodePluginSpec{
+			PriorityClassName: new(podspec.NodeCritical),
+			Tolerations:       []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
+		},
+		ControllerPlugin: &csiv1.ControllerPluginSpec{PriorityClassName: new(podspec.ClusterCritical)},
+	})
 }
 
 // mergeLog takes the section whole, since omitting rotation is the only way to turn it off.

@@ -181,7 +181,7 @@ func planBootstrap(cl *cephv1.CephCluster, observed Observed, version release.Ve
 	secret := cephx.Opaque(observed.Cluster, identity.Secret, observed.NewIdentity.Data())
 	secret.OwnerReferences = nil
 	secret.Finalizers = []string{names.DisasterProtectionFinalizer}
-	secret.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID), names.GuardsDrainsAnnotation: "true"}
+	secret.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID), names.SafeDefaultsAnnotation: "true"}
 	plan.Create = append(plan.Create, secret)
 
 	plan.Events = append(plan.Events, kit.Event{

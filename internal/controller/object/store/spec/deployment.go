@@ -53,6 +53,7 @@ func (b Builder) Deployment(startupOptions map[string]string, mimeTypes string, 
 
 	podspec.Place(&pod, user.Placement)
 	podspec.AddAntiAffinity(&pod, Selector(b.Store), corev1.LabelHostname, cluster.HostNetwork)
+	cluster.PreferOtherZones(&pod, Selector(b.Store))
 	podspec.AddUnreachableToleration(&pod, cluster)
 
 	deployment := podspec.Deployment(cluster, daemon, pod, user)
