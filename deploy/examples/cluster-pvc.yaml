@@ -37,8 +37,8 @@ spec:
         # The number of OSDs, spread over zones and nodes. Lowering it drains
         # and removes OSDs, and deletes their PVCs.
         count: 3
-        # The volume can be attached to another node, and the OSD with it. Give
-        # pools the failureDomain zone: portable OSDs can share a node.
+        # The volume can be attached to another node, and the OSD with it. Pools
+        # must then be spread over zones: portable OSDs can share a node.
         portable: true
         # LUKS; the keys are stored as configured in spec.security.kms.
         encrypted: true

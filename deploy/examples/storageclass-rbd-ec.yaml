@@ -20,4 +20,6 @@ parameters:
   csi.storage.k8s.io/node-stage-secret-namespace: rook-ceph
   csi.storage.k8s.io/fstype: ext4
 allowVolumeExpansion: true
+# Returns the space of deleted files to Ceph.
+mountOptions: [discard]
 reclaimPolicy: Delete

@@ -45,6 +45,7 @@ func TestKernelMount(t *testing.T) {
 	k.g = guesttest.Start(t, guesttest.Options(t, guest.Options{Name: "client", Memory: guesttest.GiB, Join: join}))
 	t.Log("Linux", k.sh(t, "uname -r; ip route replace default via "+node.Status.Addresses[0].Address))
 	t.Run("RBD", k.testRBD)
+	t.Run("RBD with discard", k.testDiscard)
 	t.Run("CephFS", k.testCephFS)
 	t.Run("NFS with Kerberos", func(t *testing.T) { k.testKerberos(t, kerberos.Kerberos) })
 }
@@ -101,6 +102,40 @@ func (k kernelClient) testRBD(t *testing.T) {
 	k.sh(t, fmt.Sprintf(`device=$(%[1]s map replicapool/%s); mkfs.ext4 -q -Enodiscard,assume_storage_prezeroed=1 $device
 mount $device /mnt; (cd /mnt; %s); umount /mnt; %[1]s unmap $device`, rbd, k.volumeOf(t, pvc).VolumeAttributes["imageName"], writeData))
 	k.runOnVolume(t, pvc, "node2", "sh", "-ec", checkData)
+}
+
+// testDiscard deletes files with and without the mount option. The time ends once the kernel has sent all requests.
+func (k kernelClient) testDiscard(t *testing.T) {
+	user, mons, _ := k.login(t, "rook-csi-rbd-node")
+	rbd := fmt.Sprintf("rbd --id %s --keyfile key -m %s", user, mons)
+	for _, option := range []string{"nodiscard", "discard"} {
+		image := "replicapool/" + k.volumeOf(t, k.createPVC(t, "pvc-rbd.yaml")).VolumeAttributes["imageName"]
+		device := k.sh(t, rbd+" map "+image)
+		mount := "mount -o " + option + " " + device + " /mnt; "
+		k.sh(t, "mkfs.ext4 -q -Enodiscard,assume_storage_prezeroed=1 "+device+"; "+mount+`mkdir /mnt/large /mnt/small /mnt/synced
+head -c 256M /dev/zero >/mnt/large/file; head -c 80M /dev/zero | split -a 4 -b 16K - /mnt/small/; head -c 50M /dev/zero | split -b 256K - /mnt/synced/
+umount /mnt`)
+
+		for _, deletion := range [][2]string{
+			{"one-file-of-256-MiB", "rm -r /mnt/large"},
+			{"5120-files-of-16-KiB", "rm -r /mnt/small"},
+			{"200-files-each-with-fsync", "for file in /mnt/synced/*; do rm $file; sync /mnt/synced; done"},
+		} {
+			begun := time.Now()
+			k.sh(t, mount+deletion[1]+"; umount /mnt")
+			measured(t, "discard/"+option+"/"+deletion[0], time.Since(begun))
+		}
+		k.sh(t, rbd+" unmap "+device)
+
+		var usage struct {
+			Used int64 `json:"total_used_size"`
+		}
+		noError(t, json.Unmarshal([]byte(k.sh(t, rbd+" du --exact --format json "+image)), &usage))
+		measured(t, "discard/"+option+"/MiB-left", usage.Used>>20)
+		if freed := usage.Used < 200<<20; freed != (option == "discard") {
+			t.Errorf("with %s, the image still uses %d MiB of 386", option, usage.Used>>20)
+		}
+	}
 }
 
 // testCephFS shares a volume between the kernel and a pod, across the loss of the MDS.

@@ -89,10 +89,19 @@ func TestDangerousMisspellingsAreRefused(t *testing.T) {
 }
 
 func TestDefaultsOfPoolsAndClasses(t *testing.T) {
-	expect(t, render(t, cluster, ""), `CephObjectStore/ceph-objectstore .spec.dataPool {"failureDomain":"host","replicated":{"size":3}}`)
+	expect(t, render(t, cluster, ""), `
+		CephObjectStore/ceph-objectstore .spec.dataPool {"replicated":{"size":3}}
+		CephObjectStore/ceph-objectstore .spec.gateway.instances 2
+		StorageClass/ceph-block .mountOptions ["discard"]
+		StorageClass/ceph-filesystem .mountOptions`)
+
+	const withoutOptions = `cephBlockPools: [{name: a, storageClass: {enabled: true, useRookDefaults: true, mountOptions: []}}]`
+	expect(t, render(t, cluster, withoutOptions), "StorageClass/a .mountOptions")
 
 	expect(t, render(t, cluster, "{"+fromRook+"}"), `
-		CephObjectStore/ceph-objectstore .spec.dataPool {"erasureCoded":{"codingChunks":1,"dataChunks":2},"failureDomain":"host"}
+		CephObjectStore/ceph-objectstore .spec.dataPool {"erasureCoded":{"codingChunks":1,"dataChunks":2}}
+		CephObjectStore/ceph-objectstore .spec.gateway.instances 1
+		StorageClass/ceph-block .mountOptions
 		StorageClass/ceph-block .parameters.imageFeatures layering
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-name`)
 

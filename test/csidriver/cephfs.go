@@ -33,7 +33,12 @@ type cephfsBackend struct {
 	trackers sync.Mutex // held while a snapshot's users change
 }
 
-func (*cephfsBackend) validate(*csi.VolumeCapability) error { return nil }
+func (*cephfsBackend) validate(c *csi.VolumeCapability) error {
+	if len(c.GetMount().GetMountFlags()) > 0 {
+		return unsupported("mountOptions for CephFS")
+	}
+	return nil
+}
 
 // group is the subvolume group of a clusterID in one filesystem.
 type group struct {

@@ -42,9 +42,6 @@ func (d *driver) validate(r *csi.CreateVolumeRequest) error {
 		if c.GetMount() == nil {
 			return unsupported("volumeMode Block")
 		}
-		if len(c.GetMount().GetMountFlags()) > 0 {
-			return unsupported("mountOptions")
-		}
 		if err := d.backend.validate(c); err != nil {
 			return err
 		}

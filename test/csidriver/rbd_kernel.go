@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
-	"golang.org/x/sys/unix"
 )
 
 // rbdBus is described in Linux's Documentation/ABI/testing/sysfs-bus-rbd.
@@ -33,7 +32,7 @@ func mountWithKernel(r *csi.NodeStageVolumeRequest) error {
 		if err := prepareExt4(device); err != nil {
 			return err
 		}
-		return os.NewSyscallError("mount", unix.Mount(device.Name(), r.GetStagingTargetPath(), "ext4", 0, ""))
+		return mountExt4(device, r)
 	})
 }
 

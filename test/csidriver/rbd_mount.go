@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"golang.org/x/sys/unix"
@@ -31,7 +32,13 @@ func (b *rbdBackend) mount(ctx context.Context, r *csi.NodeStageVolumeRequest) e
 	if err := prepareExt4(loop); err != nil {
 		return err
 	}
-	return os.NewSyscallError("mount", unix.Mount(loop.Name(), r.GetStagingTargetPath(), "ext4", 0, ""))
+	return mountExt4(loop, r)
+}
+
+// mountExt4 passes the mount options on to ext4, which refuses those that are not its own, such as noatime.
+func mountExt4(device *os.File, r *csi.NodeStageVolumeRequest) error {
+	options := strings.Join(r.GetVolumeCapability().GetMount().GetMountFlags(), ",")
+	return os.NewSyscallError("mount", unix.Mount(device.Name(), r.GetStagingTargetPath(), "ext4", 0, options))
 }
 
 // unmount returns once the image is closed, so that another node can use it.

@@ -155,14 +155,14 @@ blockImageFeatures: ""
 cephBlockPools:
   - name: ceph-blockpool
     spec:
-      failureDomain: host
+      # Without failureDomain, a new pool spreads its copies over zones if there are three, and otherwise over hosts.
       replicated: {size: 3}
     storageClass:
       enabled: true
       name: ceph-block
       isDefault: true
       # Take imageFeatures from blockImageFeatures, add the Secrets that VolumeAttributesClasses need,
-      # and adjust the Secret parameters to the release in rookDefaults.
+      # give a new class the mountOptions [discard], and adjust the Secret parameters to the release in rookDefaults.
       useRookDefaults: true
       parameters:
         imageFormat: "2"
@@ -192,7 +192,6 @@ cephFileSystems:
         replicated: {size: 3}
       dataPools:
         - name: data0
-          failureDomain: host
           replicated: {size: 3}
       metadataServer:
         activeCount: 1
@@ -219,17 +218,14 @@ cephObjectStores:
   - name: ceph-objectstore
     spec:
       metadataPool:
-        failureDomain: host
         replicated: {size: 3}
-      dataPool:
-        failureDomain: host
-        # Without replicated or erasureCoded, it has three copies. With Rook's defaults, it has 2+1 chunks.
-        # Gives the empty pool all PGs at once, which is half of what three OSDs may hold. For large stores.
-        # parameters: {bulk: "true"}
+      # Without replicated or erasureCoded, it has three copies. With Rook's defaults, it has 2+1 chunks.
+      # For a large store, parameters: {bulk: "true"} gives it all PGs at once, which is half of what three OSDs may hold.
+      dataPool: {}
       preservePoolsOnDelete: true
       gateway:
         port: 80
-        instances: 1
+        # Without instances, this store has two gateways, so that S3 outlasts a drain. With Rook's defaults, it has one.
         priorityClassName: system-cluster-critical
         resources: {requests: {cpu: 1000m, memory: 1Gi}, limits: {memory: 2Gi}}
     storageClass:

@@ -47,6 +47,7 @@ cephBlockPools:
       enabled: true
       name: ceph-block
       isDefault: true
+      useRookDefaults: true
       parameters:
         imageFeatures: layering,exclusive-lock
         csi.storage.k8s.io/fstype: ext4

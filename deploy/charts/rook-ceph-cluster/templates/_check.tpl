@@ -12,7 +12,7 @@
 {{- include "castellan.refuse" (list . "rookDefaults needs cephImage.tag: set it to the version that the cluster runs, because Rook would roll out this chart's default, and Ceph cannot be downgraded") }}
 {{- end }}
 {{- include "rook-ceph-cluster.defaultStorage" . }}
-{{- include "rook-ceph-cluster.defaultDataPools" . }}
+{{- include "rook-ceph-cluster.defaultStores" . }}
 {{- include "rook-ceph-cluster.defaultDashboard" . }}
 {{- if and ($v.networkPolicy).enabled (not $v.networkPolicy.nodeCIDRs) }}
 {{- include "castellan.refuse" (list . "networkPolicy.nodeCIDRs is empty, so the policy would cut off every mounted volume: list the address ranges of the nodes") }}

@@ -126,7 +126,8 @@ allowVolumeExpansion: {{ ne (toString $v.allowVolumeExpansion) "false" }}
 {{- end }}
 
 {{/*
-Adds the default parameters of a block class to a map. Takes (list root name map replicated).
+Adds the default parameters of a block class to a map, and its default mount option to its values.
+Takes (list root name map values replicated).
 
 Parameters are immutable, so an existing class keeps its own. With rookDefaults, a chart that cannot read the cluster
 must assume that the class exists, as that release of Rook created it.
@@ -139,14 +140,20 @@ must assume that the class exists, as that release of Rook created it.
 {{- $_ := set $defaults (printf "csi.storage.k8s.io/%s-secret-namespace" $operation) $root.Release.Namespace -}}
 {{- end -}}
 
+{{- $discards := true -}}
 {{- $live := lookup "storage.k8s.io/v1" "StorageClass" "" (index . 1) -}}
 {{- if $live -}}
+{{- $discards = has "discard" ($live.mountOptions | default list) -}}
 {{- range $key := keys $defaults }}{{ $_ := set $defaults $key (dig "parameters" $key "" $live) }}{{ end -}}
 {{- else if and $root.Values.rookDefaults (not (include "castellan.online" .)) -}}
+{{- $discards = false -}}
 {{- /* Rook 1.21 has the Secrets for VolumeAttributesClasses, but not in its erasure-coded classes. */ -}}
 {{- if not (and (last .) (include "rook-ceph-cluster.fromRook" (list $root ">=1.21"))) }}{{ $defaults = dict }}{{ end -}}
 {{- $_ := set $defaults "imageFeatures" "layering" -}}
 {{- end -}}
+
+{{- /* Without discard, a volume never returns the space of deleted files. */ -}}
+{{- if and $discards (not (hasKey (index . 3) "mountOptions")) }}{{ $_ := set (index . 3) "mountOptions" (list "discard") }}{{ end -}}
 
 {{- with $root.Values.blockImageFeatures }}{{ $_ := set $defaults "imageFeatures" . }}{{ end -}}
 {{- range $key, $value := $defaults }}{{ if $value }}{{ $_ := set (index $ 2) $key $value }}{{ end }}{{ end -}}
@@ -157,7 +164,7 @@ must assume that the class exists, as that release of Rook created it.
 {{- range $i, $pool := .Values.cephBlockPools }}
 {{- $parameters := dict "clusterID" $.Release.Namespace "pool" .name }}
 {{- if (.storageClass).useRookDefaults }}
-{{- include "rook-ceph-cluster.addBlockDefaults" (list $ (.storageClass.name | default .name | toString) $parameters true) }}
+{{- include "rook-ceph-cluster.addBlockDefaults" (list $ (.storageClass.name | default .name | toString) $parameters .storageClass true) }}
 {{- end }}
 {{ include "rook-ceph-cluster.storageClass" (dict "root" $ "key" (printf "cephBlockPools[%d]" $i) "name" .name "values" .storageClass "type" "rbd"
   "parameters" $parameters) }}
@@ -165,7 +172,8 @@ must assume that the class exists, as that release of Rook created it.
 
 {{- range $i, $pool := .Values.cephECBlockPools }}
 {{- $parameters := dict "clusterID" $.Release.Namespace "pool" (print .name "-metadata") "dataPool" .name "imageFormat" "2" "csi.storage.k8s.io/fstype" "ext4" }}
-{{- include "rook-ceph-cluster.addBlockDefaults" (list $ ((.storageClass).name | default .name | toString) $parameters false) }}
+{{- $class := mergeOverwrite (dict "enabled" true "useRookDefaults" true) (.storageClass | default dict) }}
+{{- include "rook-ceph-cluster.addBlockDefaults" (list $ ($class.name | default .name | toString) $parameters $class false) }}
 {{- range $operation, $user := dict "provisioner" "provisioner" "controller-expand" "provisioner" "controller-publish" "provisioner" "node-stage" "node" }}
 {{- $_ := set $parameters (printf "csi.storage.k8s.io/%s-secret-name" $operation) (print "rook-csi-rbd-" $user) }}
 {{- $_ := set $parameters (printf "csi.storage.k8s.io/%s-secret-namespace" $operation) $.Release.Namespace }}
@@ -173,7 +181,7 @@ must assume that the class exists, as that release of Rook created it.
 {{- include "rook-ceph-cluster.addParameters" (list $ $parameters .parameters) }}
 {{- with .storageClass }}
 {{ include "rook-ceph-cluster.storageClass" (dict "root" $ "key" (printf "cephECBlockPools[%d]" $i) "name" $pool.name "type" "rbd" "parameters" $parameters
-  "lenient" true "values" (mergeOverwrite (dict "enabled" true "useRookDefaults" true) .)) }}
+  "lenient" true "values" $class) }}
 {{- end }}
 {{- end }}
 

@@ -25,18 +25,23 @@
 {{- end }}
 
 {{/*
-Gives a layout to each object store's data pool that has only a failure domain. With one coding chunk, Ceph writes without
-redundancy while a node is drained. A pool's layout cannot be changed, so Rook's default store keeps Rook's.
+Gives a layout to each object store's data pool that has none, and gateways to the default store. With one coding chunk, Ceph
+writes without redundancy while a node is drained. A pool's layout cannot be changed, so Rook's default store keeps Rook's.
 */}}
-{{- define "rook-ceph-cluster.defaultDataPools" -}}
+{{- define "rook-ceph-cluster.defaultStores" -}}
+{{- $hasRookDefaults := include "rook-ceph-cluster.hasRookDefaults" . -}}
 {{- range .Values.cephObjectStores -}}
-{{- $pool := (.spec).dataPool | default dict -}}
-{{- $ownsPools := and ((.spec).metadataPool).replicated (not (.spec).sharedPools) -}}
-{{- if or (not $ownsPools) (not $pool.failureDomain) $pool.replicated $pool.erasureCoded -}}
-{{- else if not (include "rook-ceph-cluster.hasRookDefaults" $) -}}
+{{- $pool := (.spec).dataPool -}}
+{{- $ownsPools := and ((.spec).metadataPool).replicated (not (.spec).sharedPools) (kindIs "map" $pool) -}}
+{{- if or (not $ownsPools) $pool.replicated $pool.erasureCoded -}}
+{{- else if not $hasRookDefaults -}}
 {{- $_ := set $pool "replicated" (dict "size" 3) -}}
 {{- else if eq .name "ceph-objectstore" -}}
 {{- $_ := set $pool "erasureCoded" (dict "dataChunks" 2 "codingChunks" 1) -}}
+{{- end -}}
+
+{{- if and $ownsPools (eq .name "ceph-objectstore") .spec.gateway (not (hasKey .spec.gateway "instances")) -}}
+{{- $_ := set .spec.gateway "instances" (empty $hasRookDefaults | ternary 2 1) -}}
 {{- end -}}
 {{- end -}}
 {{- end }}
