@@ -87,6 +87,8 @@ sections:
       tests: TestRelease
       since: 2026-12-30T00:00:00Z
       readme: Helm charts with Rook's values
+    - name: "The charts' [defaults](reference/charts.md#defaults): disks, PGs, alerts and drains"
+      tests: TestDefaultInstall
     - name: The charts' default limits, mgr modules and autoscaler, on nodes like those of [Talos](platforms/talos.md)
       tests: TestDefaults
       limits: Without CPU and memory requests, and never on Talos itself
@@ -173,6 +175,8 @@ sections:
     - name: "[OSDs on PVCs](guides/osds-on-pvcs.md): growing, expanding, moving, replacing, shrinking"
       tests: TestOSDsOnPVCs
       readme: OSDs on PVCs
+    - name: "[The loss of a zone](reference/single-faults.md), with mons and OSDs on PVCs"
+      tests: TestZoneLoss
     - name: "[OSD keys](guides/osd-encryption.md) in Vault"
       tests: TestKernelNode internal/kms/provider/TestRealVault
       since: 2027-01-01T15:30:00Z

@@ -84,6 +84,8 @@ func oomKills(t *testing.T) string {
 const (
 	upstreamLikeImage = "localhost/ceph:upstream-like"
 	upstreamUID       = 167
+	// envCephFiles names a directory whose files replace those of that image, such as a newer mgr module.
+	envCephFiles = "CASTELLAN_E2E_CEPH_FILES"
 )
 
 // loadUpstreamLikeImage gives the lab's Ceph image two traits of quay.io/ceph/ceph: the user ceph is 167,
@@ -92,6 +94,9 @@ func loadUpstreamLikeImage(t *testing.T) {
 	t.Helper()
 	config := image.Config{Env: []string{"PYTHONPYCACHEPREFIX=/nonexistent", "PYTHONDONTWRITEBYTECODE=1"}}
 	adds := []image.Add{{Source: upstreamUserLayer(t), Destination: "/", Keep: true}}
+	if dir := os.Getenv(envCephFiles); dir != "" {
+		adds = append(adds, image.Add{Source: dir, Destination: "/"})
+	}
 	_, _, err := load.Image(t.Context(), upstreamLikeImage, "ceph", config, adds, build.Options{NoInstall: true})
 	noError(t, err)
 	t.Cleanup(func() { noError(t, build.Unload(context.WithoutCancel(t.Context()), upstreamLikeImage)) })
@@ -210,10 +215,16 @@ func (d defaults) addLabel(t *testing.T) {
 	d.shell.run(t, guide.Talos.Command(t, "kubectl label"))
 	testlab.Until(t, 2*stepTimeout, "the cluster is Ready", d.ready)
 	d.shell.run(t, guide.Talos.Command(t, "status --watch"))
+	d.awaitStorage(t)
+	d.untilLogin(t, "defaults", "https://"+dashboardService+":8443")
+}
+
+// awaitStorage waits for the pool, the filesystem and the object store of the chart.
+func (d defaults) awaitStorage(t *testing.T) {
+	t.Helper()
 	noError(t, d.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", "ceph-blockpool"))
 	noError(t, d.ceph.WaitReady(stepContext(t), "cephfilesystems.ceph.rook.io", "ceph-filesystem"))
 	noError(t, d.ceph.WaitReady(stepContext(t), "cephobjectstores.ceph.rook.io", "ceph-objectstore"))
-	d.untilLogin(t, "defaults", "https://"+dashboardService+":8443")
 }
 
 func (d defaults) checkNothingRemoved(t *testing.T) {
@@ -312,7 +323,14 @@ func (d defaults) addPools(t *testing.T) {
 		noError(t, d.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", name))
 	}
 
-	testlab.Until(t, stepTimeout, "the autoscaler has settled below the limit", func(ctx context.Context) error {
+	d.untilPGsPerOSD(t, defaultPGsPerOSD+4*16)
+}
+
+// defaultPGsPerOSD is what docs/reference/pools.md states for the chart's pools on three OSDs.
+const defaultPGsPerOSD = 121
+
+func (d defaults) untilPGsPerOSD(t *testing.T, want int) {
+	testlab.Until(t, stepTimeout, "the autoscaler has settled", func(ctx context.Context) error {
 		var pools []struct {
 			Name    string `json:"pool_name"`
 			Mode    string `json:"pg_autoscale_mode"`
@@ -331,7 +349,6 @@ func (d defaults) addPools(t *testing.T) {
 			}
 			perOSD += p.Final
 		}
-		const want = 121 + 4*16 // docs/reference/pools.md states the first number
 		if perOSD != want {
 			return fmt.Errorf("each OSD has %d PGs, want %d: %+v", perOSD, want, pools)
 		}
@@ -365,36 +382,19 @@ func (d defaults) reportCrash(t *testing.T) {
 	noError(t, err)
 }
 
-// drainWithData drains the gateway's node under writes, and reads all data back.
+// drainWithData drains a gateway's node under writes, and reads all data back.
 func (d defaults) drainWithData(t *testing.T) {
 	drained := d.nodeOf(t, "app=rook-ceph-rgw")
 	others := slices.DeleteFunc([]string{"node1", "node2", "node3"}, func(n string) bool { return n == drained })
-	block := d.createPVC(t, "pvc-rbd.yaml", "rook-ceph-block", "ceph-block")
-	file := d.createPVCIn(t, block.Namespace, "pvc-cephfs.yaml", "rook-cephfs", "ceph-filesystem")
-	d.lab.Apply(t, fmt.Sprintf(defaultClassClaim, block.Namespace))
-	writers := map[ceph.PVC]*writer{}
-	for _, pvc := range []ceph.PVC{block, file} {
-		writers[pvc] = d.startWriter(t, pvc, others[0], "1s")
-	}
-	written := d.runOnBucket(t, block.Namespace, others[0], "head -c 8M /dev/urandom >/tmp/object; s3 -T /tmp/object; sha256sum </tmp/object")
+	data := d.startWriting(t, others[0])
 
 	noError(t, d.drain(t, drained, stepTimeout))
 	d.shell.expect(t, "kubectl -n rook-ceph get pods -l 'app in (rook-ceph-osd,rook-ceph-mon)' --field-selector spec.nodeName="+drained, 0, "No resources")
-	d.shell.run(t, "kubectl -n rook-ceph wait pods -l app=rook-ceph-rgw --for=condition=Ready --timeout=5m")
-	if read := d.runOnBucket(t, block.Namespace, others[1], "s3 | sha256sum"); read != written {
-		t.Errorf("the object has the checksum %q, want %q", read, written)
-	}
-	for _, w := range writers {
-		w.progress(t)
-	}
+	data.expectService(t, others[1])
+
 	d.lab.MustKubectl(t, "uncordon", drained)
-	for pvc, w := range writers {
-		r := w.stop(t)
-		d.verify(t, pvc, others[1], r)
-		measured(t, "defaults/drain/"+pvc.Name+"/longest-pause", r.LongestPause)
-	}
-	testlab.Until(t, stepTimeout, "Ceph has recovered", d.healthyEnough)
-	testlab.Until(t, stepTimeout, "the cluster is Ready", d.ready)
+	data.verify(t, "defaults/drain", others[1])
+	d.untilSettled(t)
 }
 
 // becomePrivileged switches to the only mode that OpenShift has. The lab has no SELinux.
@@ -416,32 +416,6 @@ func (d defaults) becomePrivileged(t *testing.T) {
 		return d.ready(ctx)
 	})
 	testlab.Until(t, stepTimeout, "Ceph is healthy", d.healthyEnough)
-}
-
-const defaultClassClaim = `apiVersion: objectbucket.io/v1alpha1
-kind: ObjectBucketClaim
-metadata: {name: bucket, namespace: %s}
-spec: {generateBucketName: defaults, storageClassName: ceph-bucket}
-`
-
-// runOnBucket runs a script in which the command s3 requests one object of defaultClassClaim.
-func (d defaults) runOnBucket(t *testing.T, namespace, node, script string) string {
-	t.Helper()
-	const s3 = `s3() { curl -sSf --retry 5 --retry-connrefused --aws-sigv4 aws:amz:default:s3 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
-  -H x-amz-content-sha256:UNSIGNED-PAYLOAD "$BUCKET_HOST:$BUCKET_PORT/$BUCKET_NAME/object" "$@"; }; `
-	bucket := corev1.LocalObjectReference{Name: "bucket"}
-	out, err := d.ceph.RunPod(stepContext(t), &corev1.Pod{
-		Namespace: namespace, Name: uniqueName("s3"),
-		Spec: corev1.PodSpec{NodeName: node, RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{
-			Name: "main", Image: build.ImageCeph, Command: []string{"bash", "-eo", "pipefail", "-c", s3 + script},
-			EnvFrom: []corev1.EnvFromSource{
-				{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: bucket}},
-				{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: bucket}},
-			},
-		}}},
-	})
-	noError(t, err)
-	return out
 }
 
 // warnings returns Ceph's health checks, without those about key types, which the install guide
