@@ -113,7 +113,7 @@ func (k kernelClient) testDiscard(t *testing.T) {
 		device := k.sh(t, rbd+" map "+image)
 		mount := "mount -o " + option + " " + device + " /mnt; "
 		k.sh(t, "mkfs.ext4 -q -Enodiscard,assume_storage_prezeroed=1 "+device+"; "+mount+`mkdir /mnt/large /mnt/small /mnt/synced
-head -c 256M /dev/zero >/mnt/large/file; head -c 80M /dev/zero | split -a 4 -b 16K - /mnt/small/; head -c 50M /dev/zero | split -b 256K - /mnt/synced/
+head -c 256M /dev/urandom >/mnt/large/file; head -c 80M /dev/urandom | split -a 4 -b 16K - /mnt/small/; head -c 50M /dev/urandom | split -b 256K - /mnt/synced/
 umount /mnt`)
 
 		for _, deletion := range [][2]string{
@@ -128,12 +128,15 @@ umount /mnt`)
 		k.sh(t, rbd+" unmap "+device)
 
 		var usage struct {
-			Used int64 `json:"total_used_size"`
+			Images [1]struct {
+				Used int64 `json:"used_size"`
+			}
 		}
 		noError(t, json.Unmarshal([]byte(k.sh(t, rbd+" du --exact --format json "+image)), &usage))
-		measured(t, "discard/"+option+"/MiB-left", usage.Used>>20)
-		if freed := usage.Used < 200<<20; freed != (option == "discard") {
-			t.Errorf("with %s, the image still uses %d MiB of 386", option, usage.Used>>20)
+		left := usage.Images[0].Used >> 20
+		measured(t, "discard/"+option+"/MiB-left", left)
+		if freed := left < 200; freed != (option == "discard") {
+			t.Errorf("with %s, the image still uses %d MiB of 386", option, left)
 		}
 	}
 }
