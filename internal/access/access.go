@@ -202,8 +202,7 @@ func (r Reader) open(ctx context.Context, from client.Reader, cl *cephv1.CephClu
 	cluster.Pods = pods.Cluster(cl, r.Operator, cluster.Settings, cluster.Identity.FSID, accepted.Version)
 	cluster.Pods.CephImage = cmp.Or(accepted.Image, cluster.Pods.CephImage)
 	if cluster.SafeDefaults {
-		cluster.Pods.PriorityClasses = podspec.DefaultPriorityClasses(cl.Spec.PriorityClassNames)
-		cluster.Pods.ZoneLabel = cl.Spec.Mon.EffectiveFailureDomainLabel()
+		cluster.Pods.UseSafeDefaults(&cl.Spec)
 	}
 	return cluster, nil
 }

@@ -51,6 +51,13 @@ type Daemon struct {
 	label string
 }
 
+// The PriorityClasses that every Kubernetes cluster has. The kubelet does not evict their pods when a node runs short of
+// memory or space, and they displace other pods if they would not fit.
+const (
+	NodeCritical    = "system-node-critical"
+	ClusterCritical = "system-cluster-critical"
+)
+
 const appPrefix = "rook-ceph-"
 
 // daemons is the table of daemon types. The order of the Core rows is the upgrade order.

@@ -104,40 +104,40 @@ mount $device /mnt; (cd /mnt; %s); umount /mnt; %[1]s unmap $device`, rbd, k.vol
 	k.runOnVolume(t, pvc, "node2", "sh", "-ec", checkData)
 }
 
-// testDiscard deletes files with and without the mount option. The time ends once the kernel has sent all requests.
+// testDiscard times deletions with and without the mount option. ext4 sends its discards in the background, and drops
+// those that are left when it is unmounted.
 func (k kernelClient) testDiscard(t *testing.T) {
 	user, mons, _ := k.login(t, "rook-csi-rbd-node")
 	rbd := fmt.Sprintf("rbd --id %s --keyfile key -m %s", user, mons)
 	for _, option := range []string{"nodiscard", "discard"} {
 		image := "replicapool/" + k.volumeOf(t, k.createPVC(t, "pvc-rbd.yaml")).VolumeAttributes["imageName"]
 		device := k.sh(t, rbd+" map "+image)
-		mount := "mount -o " + option + " " + device + " /mnt; "
-		k.sh(t, "mkfs.ext4 -q -Enodiscard,assume_storage_prezeroed=1 "+device+"; "+mount+`mkdir /mnt/large /mnt/small /mnt/synced
-head -c 256M /dev/urandom >/mnt/large/file; head -c 80M /dev/urandom | split -a 4 -b 16K - /mnt/small/; head -c 50M /dev/urandom | split -b 256K - /mnt/synced/
-umount /mnt`)
+		k.sh(t, fmt.Sprintf(`mkfs.ext4 -q -Enodiscard,assume_storage_prezeroed=1 %[1]s; mount -o %[2]s %[1]s /mnt; cd /mnt; mkdir large small synced
+head -c 256M /dev/urandom >large/file; head -c 80M /dev/urandom | split -a 4 -b 16K - small/; head -c 50M /dev/urandom | split -b 256K - synced/
+sync -f .`, device, option))
 
 		for _, deletion := range [][2]string{
-			{"one-file-of-256-MiB", "rm -r /mnt/large"},
-			{"5120-files-of-16-KiB", "rm -r /mnt/small"},
-			{"200-files-each-with-fsync", "for file in /mnt/synced/*; do rm $file; sync /mnt/synced; done"},
+			{"one-file-of-256-MiB", "rm -r large"},
+			{"5120-files-of-16-KiB", "rm -r small"},
+			{"200-files-each-with-fsync", "for file in synced/*; do rm $file; sync synced; done"},
 		} {
 			begun := time.Now()
-			k.sh(t, mount+deletion[1]+"; umount /mnt")
+			k.sh(t, "cd /mnt; "+deletion[1]+"; sync -f .")
 			measured(t, "discard/"+option+"/"+deletion[0], time.Since(begun))
 		}
-		k.sh(t, rbd+" unmap "+device)
 
 		var usage struct {
 			Images [1]struct {
 				Used int64 `json:"used_size"`
 			}
 		}
-		noError(t, json.Unmarshal([]byte(k.sh(t, rbd+" du --exact --format json "+image)), &usage))
-		left := usage.Images[0].Used >> 20
-		measured(t, "discard/"+option+"/MiB-left", left)
-		if freed := left < 200; freed != (option == "discard") {
-			t.Errorf("with %s, the image still uses %d MiB of 386", option, left)
-		}
+		testlab.Until(t, time.Minute, "only discard returns the space", func(context.Context) error {
+			noError(t, json.Unmarshal([]byte(k.sh(t, rbd+" du --exact --format json "+image)), &usage))
+			freed := usage.Images[0].Used < 150<<20
+			return unless(freed == (option == "discard"), "with %s, the image uses %+v bytes", option, usage.Images[0])
+		})
+		measured(t, "discard/"+option+"/MiB-left", usage.Images[0].Used>>20)
+		k.sh(t, "umount /mnt; "+rbd+" unmap "+device)
 	}
 }
 

@@ -108,6 +108,8 @@ func TestDefaultsOfPoolsAndClasses(t *testing.T) {
 	// In a store of the user's, such a pool has counted as unset.
 	const ownStore = `cephObjectStores: [{name: own, spec: {metadataPool: {replicated: {size: 3}}, dataPool: {failureDomain: host}}}]`
 	expect(t, render(t, cluster, "{"+ownStore+", "+fromRook+"}"), `CephObjectStore/own .spec.dataPool {"failureDomain":"host"}`)
+	const ownPool = `cephObjectStores: [{name: ceph-objectstore, spec: {metadataPool: {replicated: {size: 3}}, dataPool: {deviceClass: hdd}}}]`
+	expect(t, render(t, cluster, "{"+ownPool+", "+fromRook+"}"), `CephObjectStore/ceph-objectstore .spec.dataPool {"deviceClass":"hdd"}`)
 }
 
 func TestIngressFollowsTheDashboardWithoutSSL(t *testing.T) {

@@ -40,6 +40,10 @@ func TestPlatformValues(t *testing.T) {
 			CephCluster/rook-ceph .spec.resources.osd.limits.memory 2560Mi
 			CephBlockPool/ceph-blockpool .spec.replicated.size 3
 			CephFilesystem/ceph-filesystem absent`},
+		"zones-pvcs.yaml": {page: "guides/osds-on-pvcs.md", chart: cluster, want: `
+			CephCluster/rook-ceph .spec.storage.useAllDevices
+			CephBlockPool/builtin-mgr .spec.failureDomain zone
+			StorageClass/ceph-block .mountOptions ["discard"]`},
 		"single-node.yaml": {page: "getting-started/single-node.md", chart: cluster, want: `
 			CephCluster/rook-ceph .spec.storage.useAllDevices false
 			CephBlockPool/ceph-blockpool .spec.replicated.size 1

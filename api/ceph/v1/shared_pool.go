@@ -13,8 +13,9 @@ const DefaultFailureDomain = "host"
 // stores alike. A pool is either replicated or erasure coded, and stays so:
 // Ceph cannot turn one into the other.
 type PoolSpec struct {
-	// FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default), osd, rack, zone, or
-	// another type of the CRUSH map. A change creates a new CRUSH rule and moves data, also in an erasure coded pool.
+	// FailureDomain is the CRUSH type over which replicas or chunks are spread: host, osd, rack, zone, or another type of
+	// the CRUSH map. The default is zone for a new pool in three or more zones, and otherwise host. A change creates a new CRUSH rule and moves
+	// data, also in an erasure coded pool.
 	FailureDomain string `json:"failureDomain,omitempty"`
 
 	// CrushRoot is the CRUSH root from which the pool's OSDs are selected. Default: `default`.

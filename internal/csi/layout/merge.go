@@ -6,7 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Built-in defaults for fields that neither the Driver nor the OperatorConfig sets.
@@ -66,10 +66,10 @@ func Merge(driver csiv1.DriverSpec, defaults *csiv1.DriverSpec) csiv1.DriverSpec
 func WithSafeDefaults(merged csiv1.DriverSpec) csiv1.DriverSpec {
 	return Merge(merged, &csiv1.DriverSpec{
 		NodePlugin: &csiv1.NodePluginSpec{
-			PriorityClassName: new(podspec.NodeCritical),
+			PriorityClassName: new(names.NodeCritical),
 			Tolerations:       []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
 		},
-		ControllerPlugin: &csiv1.ControllerPluginSpec{PriorityClassName: new(podspec.ClusterCritical)},
+		ControllerPlugin: &csiv1.ControllerPluginSpec{PriorityClassName: new(names.ClusterCritical)},
 	})
 }
 

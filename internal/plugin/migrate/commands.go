@@ -66,8 +66,8 @@ const (
 
 // These commands occur in several steps. endAdoption also restarts the mons, because Rook's pods would start with an empty store.
 const (
-	runCheck     = "kubectl castellan -n {ns} migrate check"
-	endAdoption  = "kubectl -n {ns} annotate $(kubectl -n {ns} get deployments,daemonsets -o name | grep -F -e csi.ceph.com- -e /rook-ceph-mon-) " +
+	runCheck    = "kubectl castellan -n {ns} migrate check"
+	endAdoption = "kubectl -n {ns} annotate $(kubectl -n {ns} get deployments,daemonsets -o name | grep -F -e csi.ceph.com- -e /rook-ceph-mon-) " +
 		names.AdoptedAnnotation + "-"
 	awaitDrivers = "kubectl -n {ns} wait drivers.csi.ceph.io --all --for=condition=Ready --timeout=20m"
 )

@@ -62,7 +62,7 @@ func (r *run) deleteDaemons(ctx context.Context) error {
 // Only a rebuild starts the OSDs from these Deployments. Any other restore needs them just to read the OSDs' disks.
 func (r *run) createDaemons(ctx context.Context, store *plan.Store, osds []reports.Record) error {
 	var config corev1.ConfigMap
-	clusterIdentity, _, err := r.ReadIdentity(ctx)
+	clusterIdentity, identitySecret, err := r.ReadIdentity(ctx)
 	if err != nil {
 		return err
 	}
@@ -77,6 +77,9 @@ func (r *run) createDaemons(ctx context.Context, store *plan.Store, osds []repor
 	lastRun := cmp.Or(r.Version, ptr.Deref(r.Object.Status.CephVersion, cephv1.ClusterVersion{}))
 	podCluster := pods.Cluster(r.Object, r.operator, operatorSettings, clusterIdentity.FSID, lastRun.Version)
 	podCluster.CephImage = cmp.Or(r.plan.Image, lastRun.Image, podCluster.CephImage)
+	if identitySecret.Annotations[names.SafeDefaultsAnnotation] == "true" {
+		podCluster.UseSafeDefaults(&r.Object.Spec)
+	}
 
 	keptMon, err := r.placeMon(ctx, podCluster, store)
 	if err != nil {

@@ -295,7 +295,8 @@ func (r *run) createIdentity(ctx context.Context, store *plan.Store, version rel
 
 	// Without BootstrappedForAnnotation, the cluster counts as adopted: no disk is formatted or wiped without consent.
 	secret := &corev1.Secret{ObjectMeta: r.Meta(identity.Secret), Type: identity.SecretType, Data: id.Data()}
-	secret.Annotations = nothingRestoredYet.Annotate(nil)
+	// No daemon runs yet, so the safe defaults restart none.
+	secret.Annotations = nothingRestoredYet.Annotate(map[string]string{names.SafeDefaultsAnnotation: "true"})
 	return r.Client.Create(ctx, secret)
 }
 

@@ -101,7 +101,8 @@ const installationTime = 20 * time.Minute
 // AddStatus adds what Plan needs of the CephCluster's status. accepted is the cluster's Ceph version as a label.
 func (s *State) AddStatus(ctx context.Context, cl *cephv1.CephCluster, accepted string) {
 	s.MgrVersion = pods.ServedVersion(cl, accepted)
-	s.Installing = cl.Status.Phase != cephv1.ConditionReady && kit.Now(ctx).Sub(cl.CreationTimestamp.Time) < installationTime
+	complete := cl.Status.Phase == cephv1.ConditionReady || cl.Spec.IsExternal()
+	s.Installing = !complete && kit.Now(ctx).Sub(cl.CreationTimestamp.Time) < installationTime
 }
 
 // ObserveLayout is Observe without Usage and UnknownParameters, and so needs no mgr.

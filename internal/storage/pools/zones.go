@@ -30,6 +30,11 @@ func (s State) spreadsOverZones(desired Desired) bool {
 		return current == zoneType
 	}
 
+	// A hybrid pool chooses from two classes, which may be in different zones.
+	if desired.Spec.Replicated.HybridStorage != nil {
+		return false
+	}
+
 	// Every OSD must be in a zone, because CRUSH gives up a replica for which it has picked a host outside them.
 	tree := subtree(s.rootAndClass(desired))
 	outside := s.domains(tree, "osd")
@@ -43,7 +48,7 @@ func (s State) spreadsOverZones(desired Desired) bool {
 
 // awaitZones holds back a new pool while the cluster's OSDs still appear, zone by zone.
 func (s State) awaitZones(desired Desired) *kit.Wait {
-	zones := s.domains(s.Root, zoneType).Len()
+	zones := s.domains(subtree(s.rootAndClass(desired)), zoneType).Len()
 	if !s.Installing || desired.Spec.FailureDomain != "" || zones == 0 || zones >= desired.zonesNeeded() {
 		return nil
 	}

@@ -80,6 +80,17 @@ func TestNewPoolSpreadsOverZonesIfItCan(t *testing.T) {
 	}
 }
 
+func TestHybridPoolStaysWithHosts(t *testing.T) {
+	cluster := newZonedCluster(t, "a", "b", "c")
+	for _, host := range []string{"hdd1", "hdd2", "hdd3"} {
+		cluster.fake.AddOSD(cephtest.OSDSpec{Host: host, Class: "hdd", Location: map[string]string{"zone": "a"}})
+	}
+	cluster.desired.Spec.Replicated.HybridStorage = &cephv1.HybridStorageSpec{PrimaryDeviceClass: "ssd", SecondaryDeviceClass: "hdd"}
+	if _, got := cluster.settle(); got != "host" {
+		t.Errorf("the failure domain is %q, want host, because the HDDs are in one zone", got)
+	}
+}
+
 func TestOmittedFailureDomainMovesNoData(t *testing.T) {
 	for want, c := range map[string]struct{ zones, added []string }{
 		"host": {[]string{"a", "a", "b"}, []string{"c"}},

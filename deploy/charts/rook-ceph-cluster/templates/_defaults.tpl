@@ -36,7 +36,7 @@ writes without redundancy while a node is drained. A pool's layout cannot be cha
 {{- if or (not $ownsPools) $pool.replicated $pool.erasureCoded -}}
 {{- else if not $hasRookDefaults -}}
 {{- $_ := set $pool "replicated" (dict "size" 3) -}}
-{{- else if eq .name "ceph-objectstore" -}}
+{{- else if and (eq .name "ceph-objectstore") (or $pool.failureDomain (empty $pool)) -}}
 {{- $_ := set $pool "erasureCoded" (dict "dataChunks" 2 "codingChunks" 1) -}}
 {{- end -}}
 
