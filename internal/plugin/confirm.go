@@ -11,10 +11,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
-// Confirm returns nil once the user has confirmed an action with word. given is the value of --confirm. Without that
-// flag, Confirm prints what, which describes the action, and prompts for the word, or fails if there is no terminal.
+// Confirm returns nil once the user has confirmed an action with word. what describes the action with all that it
+// destroys, and is shown also if --confirm has the word, so that the log of a script says what went. given is the value of
+// that flag. Without it, Confirm prompts for the word, or fails if there is no terminal.
 func (p *Plugin) Confirm(what, word, given string) error {
 	if given == word {
+		p.Progress("%s", what)
 		return nil
 	}
 	if given != "" {

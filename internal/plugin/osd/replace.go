@@ -98,6 +98,7 @@ func confirmReplacement(ctx context.Context, p *plugin.Plugin, c *cephv1.CephClu
 	// The prompt guards against a mistyped ID, which is most likely that of a working OSD. So OSDs that are all down need
 	// none, unless a loss is accepted. If --confirm is given anyway, it must be right.
 	if !mayWork && opt.Consent != spec.AcceptLoss && opt.Confirm == "" {
+		p.Progress("%s", opt.effect(osdNames(ids)))
 		return nil
 	}
 

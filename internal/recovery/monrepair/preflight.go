@@ -240,7 +240,7 @@ func (r *Repair) confirm() error {
 
 	consequences += "; the stores of mons that do not run were NOT examined, and any intact one is better than a rebuild"
 
-	// The loss of dm-crypt keys needs a word of its own, because a user who passes --confirm never sees the warning.
+	// The loss of dm-crypt keys needs a word of its own, because a user who passes --confirm sees the warning too late.
 	word := ConfirmRebuild
 	withLostKey := slices.DeleteFunc(r.sourceOSDs(), func(d *appsv1.Deployment) bool { return !keyInMons(d) || r.luksKey(d) != "" })
 	if len(withLostKey) > 0 {

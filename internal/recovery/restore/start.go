@@ -289,7 +289,7 @@ func (r *run) describeRebuild() (string, error) {
 func (r *run) askConsent(question, word string) error {
 	words := []string{monrepair.ConfirmRestore, monrepair.ConfirmRebuild, ConfirmReplace}
 	if slices.Index(words, r.plan.Confirm) > slices.Index(words, word) {
-		return nil
+		word = r.plan.Confirm
 	}
 	return r.Confirm(question, word, r.plan.Confirm)
 }
