@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -26,9 +27,10 @@ func clusterCmd(c *connection) *cobra.Command {
 func destroyCmd(c *connection) *cobra.Command {
 	var confirm string
 	cmd := c.verb(&cobra.Command{
-		Use: "destroy-cluster", Short: "Delete a cluster with all its data, and wait until its disks are wiped", Args: cobra.NoArgs,
-	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (plugin.Outcome, error) {
-		return cluster.Destroy(ctx, p, target, confirmationOrAuto(confirm, cluster.ConfirmDestroy))
+		Use: "destroy-cluster [FSID]", Short: "Delete a cluster with all its data, and wait until its disks are wiped", Args: cobra.MaximumNArgs(1),
+	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+		fsid := strings.Join(args, "") // "" without an argument
+		return cluster.Destroy(ctx, p, target, fsid, confirmationOrAuto(confirm, cluster.ConfirmDestroy))
 	})
 	return withTimeoutFlag(noTimeout, withConfirmFlag(&confirm, cmd))
 }

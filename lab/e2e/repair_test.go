@@ -54,8 +54,10 @@ func TestRepairs(t *testing.T) {
 		for _, node := range []string{"node1", "node2", "node3"} {
 			r.lab.MustExec(t, node, "rm", "-rf", "/var/lib/rook/mon-a", "/var/lib/rook/mon-b", "/var/lib/rook/mon-c")
 		}
-		r.expect(t, "", "destroy-cluster", 1, "confirm it with")
-		fmt.Print(r.expect(t, "", "destroy-cluster --confirm yes-really-destroy-cluster", 0, "is destroyed"))
+		r.expect(t, "", "destroy-cluster --confirm yes-really-destroy-cluster", 1, "name the cluster by its fsid")
+		destroy := "destroy-cluster " + strings.TrimSpace(r.kubectl(t, "get", "cephcluster", "-o", "jsonpath={.items[0].status.ceph.fsid}"))
+		r.expect(t, "", destroy, 1, "confirm it with")
+		fmt.Print(r.expect(t, "", destroy+" --confirm yes-really-destroy-cluster", 0, "is destroyed"))
 		noError(t, r.unwiped(t, false))
 	})
 }

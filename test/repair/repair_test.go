@@ -490,19 +490,31 @@ func TestDeletionFinishesDuringThePrompt(t *testing.T) {
 	w.refuses("has finished", restorePool(unconfirmed))
 }
 
-// Without -n, destroy gets as far as its prompt only from the namespace default, and only while there is one cluster.
-func TestDestroyNeverGuessesTheCluster(t *testing.T) {
+// The clusters of two kubeconfig contexts usually have the same namespace and name.
+func TestDestroyTakesTheFSID(t *testing.T) {
 	w := newWorld(t)
-	destroyFromContext := func(namespace string) command {
+	w.add(pv(uuid, nil), &cephv1.CephNVMeOFGateway{ObjectMeta: named("own")})
+	w.patch(w.get[cephv1.CephCluster]("c"), `{"spec":{"cleanupPolicy":{"allowUninstallWithVolumes":true}}}`)
+	var printed strings.Builder
+	w.plugin.Err = &printed
+	destroy := func(fsid string) command {
 		return func(w *world) (plugin.Outcome, error) {
-			return clustercmd.Destroy(t.Context(), w.plugin, plugin.Target{Namespace: namespace}, "")
+			return clustercmd.Destroy(t.Context(), w.plugin, target, fsid, clustercmd.ConfirmDestroy)
 		}
 	}
-	w.refuses("confirm it with", destroyFromContext("default"))
-	w.refuses("with -n", destroyFromContext("staging"))
+
+	w.refuses("destroy-cluster "+w.id.FSID, destroy(""))
+	w.refuses("does not have the fsid", destroy(uuid))
+
+	// Without -n, the search may find another cluster than the user means.
 	w.add(&cephv1.CephCluster{Namespace: "staging", Name: "c"})
-	w.refuses("with -n", destroyFromContext("staging"))
-	w.refuses("with -n", destroyFromContext("default"))
+	w.refuses("does not have the fsid", func(w *world) (plugin.Outcome, error) {
+		return clustercmd.Destroy(t.Context(), w.plugin, plugin.Target{Namespace: "staging"}, w.id.FSID, clustercmd.ConfirmDestroy)
+	})
+
+	printed.Reset()
+	w.succeeds(destroy(w.id.FSID))
+	w.contains(printed.String(), "CephNVMeOFGateway own", "PersistentVolume pv", "CephCluster rook-ceph/c")
 }
 
 // No operator runs here to remove the CephCluster's finalizer, so destroy times out after it has requested the deletions.
@@ -511,7 +523,7 @@ func TestDestroyWaitsForTheOperator(t *testing.T) {
 	volume := pv(uuid, nil)
 	confirm := unconfirmed
 	destroy := func(w *world) (plugin.Outcome, error) {
-		return clustercmd.Destroy(t.Context(), w.plugin, target, confirm)
+		return clustercmd.Destroy(t.Context(), w.plugin, target, w.id.FSID, confirm)
 	}
 	w.add(volume, &cephv1.CephNVMeOFGateway{ObjectMeta: named("own")}, &cephv1.CephObjectStoreUser{ObjectMeta: named("guest")})
 	w.patch(w.get[cephv1.CephObjectStoreUser]("guest"), `{"spec":{"clusterNamespace":"other"}}`)

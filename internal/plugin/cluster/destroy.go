@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -13,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
@@ -30,20 +30,12 @@ const clusterKind = "CephCluster"
 func describe(o *unstructured.Unstructured) string { return o.GetKind() + " " + o.GetName() }
 
 // Destroy deletes a cluster with its resources and data, and returns when its hosts are clean. It removes
-// no finalizer: the operator releases the CephCluster only after the cleanup.
-func Destroy(ctx context.Context, p *plugin.Plugin, target plugin.Target, confirm string) (none plugin.Outcome, _ error) {
+// no finalizer: the operator releases the CephCluster only after the cleanup. fsid must be that of the cluster, or "" if it
+// has none yet.
+func Destroy(ctx context.Context, p *plugin.Plugin, target plugin.Target, fsid, confirm string) (none plugin.Outcome, _ error) {
 	cluster, err := p.RecoveryEnv(target).LocalCluster(ctx)
 	if err != nil {
 		return none, err
-	}
-
-	// Without -n, a user could mean three namespaces: rook-ceph as in Rook's plugin, the namespace of the kubeconfig's context,
-	// or the one in which the search has found a cluster. On a second run, that search may find another cluster.
-	// So -n may be omitted only if the cluster is in rook-ceph and the context names no other namespace.
-	contextAgrees := target.Namespace == cluster.Namespace || target.Namespace == metav1.NamespaceDefault
-	unambiguous := cluster.Namespace == "rook-ceph" && contextAgrees
-	if !target.Explicit && !unambiguous {
-		return none, errors.New("name the namespace of the cluster to destroy with -n")
 	}
 
 	resources, err := p.ClusterResources(ctx, cluster.Namespace)
@@ -53,11 +45,23 @@ func Destroy(ctx context.Context, p *plugin.Plugin, target plugin.Target, confir
 	if err := recovery.NoRepair(cluster); err != nil {
 		return none, err
 	}
-	if err := checkDestroy(ctx, p, cluster, resources); err != nil {
+	volumes, err := checkDestroy(ctx, p, cluster, resources)
+	if err != nil {
 		return none, err
 	}
 
-	what := fmt.Sprintf("CephCluster %s/%s and its %d resources will be deleted, its disks wiped and ALL ITS DATA LOST",
+	for _, o := range resources {
+		p.Progress("Goes: %s", describe(o))
+	}
+	for _, volume := range volumes {
+		p.Progress("Goes: the data of %s %s", volume.Kind, volume.Name)
+	}
+	if err := checkFSID(ctx, p, cluster, fsid); err != nil {
+		return none, err
+	}
+
+	what := fmt.Sprintf("CephCluster %s/%s and its %d resources will be deleted, its disks wiped and ALL ITS DATA LOST, "+
+		"also all its buckets and the volumes of other Kubernetes clusters",
 		cluster.Namespace, cluster.Name, len(resources)-1) // resources includes the CephCluster
 	if err := p.Confirm(what, ConfirmDestroy, confirm); err != nil {
 		return none, err
@@ -110,34 +114,49 @@ func awaitDeletion(ctx context.Context, p *plugin.Plugin, namespace string) erro
 	})
 }
 
-// checkDestroy fails if the namespace has a second CephCluster, the user lacks a permission, or volumes still use the cluster.
-func checkDestroy(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, all []*unstructured.Unstructured) error {
+// checkFSID fails unless the user has named the cluster by its fsid. Its namespace and name do not tell it from the cluster of
+// another kubeconfig context, or from an earlier one.
+func checkFSID(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, given string) error {
+	// A cluster without an identity has no data yet, and needs no fsid.
+	id, _, err := recovery.Cluster{Client: p.Client, Namespace: c.Namespace}.ReadIdentity(ctx)
+	if client.IgnoreNotFound(err) != nil {
+		return err
+	}
+
+	switch given {
+	case id.FSID:
+		return nil
+	case "":
+		return fmt.Errorf("name the cluster by its fsid: kubectl castellan -n %s destroy-cluster %s", c.Namespace, advice.Name(id.FSID))
+	}
+	return fmt.Errorf("CephCluster %s/%s does not have the fsid %s: check the kubeconfig's context and -n", c.Namespace, c.Name, given)
+}
+
+// checkDestroy fails if the namespace has a second CephCluster, or the user lacks a permission. It returns the volumes that still
+// use the cluster, and fails for those too unless the cleanup policy allows them.
+func checkDestroy(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, all []*unstructured.Unstructured) (consumers.List, error) {
 	permissions := []string{"patch cephclusters.ceph.rook.io", "delete deployments.apps"}
 	for _, o := range all {
 		if o.GetKind() == clusterKind && o.GetName() != c.Name {
-			return fmt.Errorf("namespace %s also has %s: delete the unused one with kubectl first", c.Namespace, describe(o))
+			return nil, fmt.Errorf("namespace %s also has %s: delete the unused one with kubectl first", c.Namespace, describe(o))
 		}
 		permissions = append(permissions, "delete "+plugin.Resource(o.GroupVersionKind()).String())
 	}
 
 	resolver, err := p.Consumers(ctx, c.Namespace)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	if err := p.Require(ctx, c.Namespace, slices.Compact(permissions)...); err != nil {
-		return err
-	}
-
-	if c.Spec.CleanupPolicy.AllowUninstallWithVolumes {
-		return nil
+		return nil, err
 	}
 
 	used, err := resolver.Find(ctx, consumers.Cluster())
-	if len(used) > 0 {
-		return fmt.Errorf("the cluster still has PersistentVolumes (%s): copy the data that you need; "+
+	if len(used) > 0 && !c.Spec.CleanupPolicy.AllowUninstallWithVolumes {
+		return nil, fmt.Errorf("the cluster still has PersistentVolumes (%s): copy the data that you need; "+
 			"then delete them, or set spec.cleanupPolicy.allowUninstallWithVolumes",
 			used.Blockers())
 	}
-	return err
+	return used, err
 }
