@@ -104,8 +104,6 @@ func listVolumesCmd(c *connection, query *volume.Query, cmd *cobra.Command) *cob
 	})
 }
 
-const volumeFlagHelp = "the PersistentVolume or STORED_AS, if several volumes have had the PVC"
-
 // deletion describes the volume that undelete or purge acts on. name is the argument of the command, and volumeFlag the value
 // of --volume.
 func (c *connection) deletion(cmd *cobra.Command, target plugin.Target, name, volumeFlag string) (volume.Deletion, error) {
@@ -115,7 +113,7 @@ func (c *connection) deletion(cmd *cobra.Command, target plugin.Target, name, vo
 
 func undeleteCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "undelete PVC|STORED_AS", Short: "Attach the volume of a deleted PVC, or an orphan, to a PVC", Args: cobra.ExactArgs(1)}
-	volumeFlag := cmd.Flags().String("volume", "", volumeFlagHelp)
+	volumeFlag := cmd.Flags().String("volume", "", "the PersistentVolume or STORED_AS, if several volumes have had the PVC")
 	to := cmd.Flags().String("to", "", "NAME or NAMESPACE/NAME of a new or pending PVC (default: the former PVC)")
 
 	return withTimeoutFlag(2*time.Minute, c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
@@ -129,26 +127,25 @@ func undeleteCmd(c *connection) *cobra.Command {
 
 func purgeVolumeCmd(c *connection) *cobra.Command {
 	var confirm string
-	cmd := &cobra.Command{Use: "purge PVC|STORED_AS|--all", Short: "Remove the volume of a deleted PVC, or an orphan", Args: cobra.MaximumNArgs(1)}
+	cmd := &cobra.Command{Use: "purge STORED_AS|--all", Short: "Remove the volume of a deleted PVC, or an orphan", Args: cobra.MaximumNArgs(1)}
 	withConfirmFlag(&confirm, cmd)
-	volumeFlag := cmd.Flags().String("volume", "", volumeFlagHelp)
 	all := cmd.Flags().Bool("all", false, "purge the deleted PVCs of all namespaces and Ceph clusters, and end the protection of all others")
-	cmd.MarkFlagsMutuallyExclusive("all", "volume")
 
 	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none plugin.Outcome, _ error) {
 		named := len(args) == 1
 		switch {
 		case *all && named, !*all && !named:
-			return none, errors.New("name a deleted PVC, or pass --all")
-		case *all && target.Explicit:
-			return none, errors.New("--all covers all namespaces: leave out -n")
-		case *all:
-			return volume.PurgeAll(ctx, p, confirm)
+			return none, errors.New("name what a volume is stored as, or pass --all")
+		case *all && (target.Explicit || target.Name != ""):
+			return none, errors.New("--all covers all namespaces and Ceph clusters: leave out -n and --ceph-cluster")
 		}
 
-		deletion, err := c.deletion(cmd, target, args[0], *volumeFlag)
+		deletion, err := c.deletion(cmd, target, strings.Join(args, ""), "")
 		if err != nil {
 			return none, err
+		}
+		if *all {
+			return volume.PurgeAll(ctx, p, confirm, deletion.Consumers...)
 		}
 		return volume.Purge(ctx, p, deletion, confirm)
 	})

@@ -369,10 +369,10 @@ func (r realDriver) undelete(t *testing.T) {
 	}
 
 	r.lab.MustKubectl(t, "delete", "namespace", "shop", "--timeout="+stepTimeout.String())
-	for i, pvc := range claims {
-		g.awaitVolume(t, volumes[i].Name, "has an expiry time", expires)
-		g.run(t, "volume purge data --confirm yes-really-delete", 0, volumes[i].Name, "data", pvc.Name)
-		g.removed(t, volumes[i])
+	for _, pv := range volumes {
+		g.awaitVolume(t, pv.Name, "has an expiry time", expires)
+		g.run(t, purgeExample, 0, pv.Name, storedExample, storedAs(pv))
+		g.removed(t, pv)
 	}
 }
 

@@ -195,7 +195,8 @@ func retainVolumes(r *reader) {
 	r.setValues(clusterValuesFile, r.block("reclaimPolicy: Retain"))
 	r.apply(r.blockPVC("name: data", "name: new"))
 	r.awaitBound("new")
-	r.expect(policyOf+"$(kubectl -n shop get pvc new -o jsonpath='{.spec.volumeName}')", "Retain")
+	r.run("new=$(kubectl -n shop get pvc new -o jsonpath='{.spec.volumeName}')")
+	r.expect(policyOf+"$new", "Retain")
 
 	r.expect(policyOf+"$pv", "Delete")
 	r.run(r.block("xargs"))
@@ -206,8 +207,9 @@ func retainVolumes(r *reader) {
 	r.run(`[[ $(` + volumeOfData + `) == "$pv" ]]`)
 
 	r.run("kubectl -n shop delete pvc data")
-	for _, pvc := range []string{"data", "new"} {
-		r.await(r.blockOf("guides/undelete.md#remove-a-volume-early-or-keep-it-longer", "volume purge", "purge data", "purge "+pvc), "")
+	for _, pv := range []string{"$pv", "$new"} {
+		image := "$(kubectl get pv " + pv + " -o jsonpath='{.spec.csi.volumeAttributes.pool}/{.spec.csi.volumeAttributes.imageName}')"
+		r.await(r.blockOf("guides/undelete.md#remove-a-volume-early-or-keep-it-longer", "volume purge", storedExample, image), "")
 	}
 	r.run("kubectl wait --for=delete pv/$pv --timeout=5m")
 }
@@ -301,7 +303,7 @@ kubectl create namespace shop-wiki`)
 	r.expect(strings.ReplaceAll(awaitApp+"\n"+inApp+"cat /data/greeting", "shop", "shop-wiki"), "hello$")
 
 	r.run("kubectl -n shop-wiki delete deployment/app pvc/peek")
-	r.await("kubectl castellan -n shop-wiki volume purge peek --confirm yes-really-delete", "")
+	r.await("kubectl castellan volume purge $image --confirm yes-really-delete", "")
 }
 
 func findImage(r *reader) {

@@ -566,7 +566,7 @@ func (l *withoutBackup) afterwards(t *testing.T) {
 
 	// The wiki's discarded volume was skipped. A client outside Kubernetes has it open for a while.
 	discarded := l.orphans(t, 1)[0]
-	purge := undeleteGuide.Command(t, "volume purge data", "shop", "wiki")
+	purge := undeleteGuide.Command(t, purgeExample, storedExample, discarded.stored)
 	l.toolboxScript(t, "(while test ! -e /tmp/close; do sleep 1; done | rbd watch "+discarded.stored+") >/dev/null 2>&1 &")
 	l.awaitOutput(t, "rbd status "+discarded.stored, "watcher=")
 	l.sh.expect(t, purge, 1, "is open on")
@@ -579,14 +579,14 @@ func (l *withoutBackup) afterwards(t *testing.T) {
 	files := l.createPVCIn(t, "shop", "pvc-cephfs.yaml", repairFile.Name, "data")
 	l.runOnVolume(t, files, l.volumeNode("node1"), "sh", "-ec", writeChecksummed("files"))
 	l.orphan(t, files)
-	l.orphans(t, 1)
+	subvolume := l.orphans(t, 1)[0].stored
 	l.sh.expect(t, undeleteGuide.Command(t, "volume undelete data"), 0, "PVC shop/data is back")
 	l.runOnVolume(t, files, l.volumeNode("node2"), "sha256sum", "-c", "files.sum")
 	l.orphan(t, files)
 
 	// The node unmounts the volume only after its pod is gone.
 	testlab.Until(t, stepTimeout, "the subvolume is purged", func(ctx context.Context) error {
-		out, err := l.sh.command(ctx, undeleteGuide.Command(t, "volume purge data")).CombinedOutput()
+		out, err := l.sh.command(ctx, undeleteGuide.Command(t, purgeExample, storedExample, subvolume)).CombinedOutput()
 		return unless(err == nil, "%v: %s", err, out)
 	})
 	l.awaitOutput(t, "ceph fs subvolume ls myfs csi | grep -c csi-vol-", "^1\n")

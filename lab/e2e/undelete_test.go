@@ -90,6 +90,21 @@ func (g volumeGuide) deletePVC(t *testing.T, pvc ceph.PVC, volume string) {
 	g.awaitVolume(t, volume, "has an expiry time", expires)
 }
 
+// purgeExample is the guide's command that purges a volume, and storedExample the volume's name in it.
+const (
+	storedExample = "replicapool/csi-vol-5f0c6a1e-7d0b-4c55-9a53-0b6f1f1d2c3e"
+	purgeExample  = "volume purge " + storedExample + " --confirm yes-really-delete"
+)
+
+// storedAs returns the name that a purge takes, for a volume in the default RADOS namespace or subvolume group.
+func storedAs(pv *corev1.PersistentVolume) string {
+	attributes := pv.Spec.CSI.VolumeAttributes
+	if image := attributes["imageName"]; image != "" {
+		return attributes["pool"] + "/" + image
+	}
+	return attributes["fsName"] + ":csi/" + attributes["subvolumeName"]
+}
+
 func expires(pv *corev1.PersistentVolume) bool {
 	return pv.Annotations["castellan.ceph.io/expires-at"] != ""
 }
@@ -177,7 +192,8 @@ func TestUndelete(t *testing.T) {
 		g.run(t, "keep-deleted-limit=2Ti", 0, "")
 		g.protected(t, third, "7d")
 
-		g.run(t, "volume purge data --confirm yes-really-delete", 0, second.Name)
+		g.run(t, purgeExample, 1, "may mean: kubectl castellan volume purge "+storedAs(second), storedExample, "data")
+		g.run(t, purgeExample, 0, second.Name, storedExample, storedAs(second))
 		g.removed(t, second)
 	})
 	t.Run("an invalid time", func(t *testing.T) {

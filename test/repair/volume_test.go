@@ -1,7 +1,10 @@
 package repair
 
 import (
+	"cmp"
+	"context"
 	"maps"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/volume"
 )
@@ -29,14 +33,40 @@ func pv(uuid string, attributes map[string]string) *corev1.PersistentVolume {
 	return v
 }
 
+// withMounts adds to the scripted Ceph what the operator reads to see whether a subvolume is used.
+type withMounts struct {
+	ceph.Commander
+	ceph.Objects
+	ceph.Tree
+	w *world
+}
+
+func (c withMounts) Omap(_ context.Context, object ceph.Object) (map[string][]byte, error) {
+	if object.Name == "cephfs_mirror" {
+		return map[string][]byte{"dir_map_" + cmp.Or(c.w.answers["mirrored directory"], "/other"): nil}, nil
+	}
+	return map[string][]byte{"csi.nfs.cluster": []byte(c.w.answers["csi.nfs.cluster -"])}, nil
+}
+
+func (c withMounts) Mount(_ context.Context, _ string, read func(ceph.Tree) error) error {
+	return read(c)
+}
+
+func (c withMounts) Clients() ([]ceph.MountedClient, error) { return c.w.mounts, nil }
+
+// mount makes a client mount a directory in the subvolume.
+func (w *world) mount(host, user string) {
+	w.mounts = append(w.mounts, ceph.MountedClient{Hostname: host, User: user, Root: "/volumes/csi/" + subvolume + "/x"})
+}
+
 // withLeftovers has a stale NFS subvolume with an orphaned snapshot.
 func withLeftovers(t *testing.T) *world {
 	w := newWorld(t)
 	w.quorum = true
+	w.mounts = []ceph.MountedClient{}
 	w.answers = map[string]string{
 		"fs ls":                    `[{"name":"f","metadata_pool":"m"}]`,
-		"fs get":                   `{"mdsmap":{"in":[0]}}`,
-		"session ls":               "[]",
+		"fs get":                   `{"mirror_info":{"peers":{"1":{"remote":{"cluster_name":"west","fs_name":"g"}}}}}`,
 		"fs subvolumegroup ls":     `[{"name":"csi"}]`,
 		"fs subvolume ls":          `[{"name":"` + subvolume + `"},{"name":"mine"}]`,
 		"fs subvolume snapshot ls": `[{"name":"` + snapshot + `"}]`,
@@ -109,12 +139,8 @@ func TestDeletionKnowsEveryUser(t *testing.T) {
 		"forbidden":                      func(w *world) { w.denied = "VolumeSnapshotContent" },
 		"not in CSI's journal":           func(w *world) { delete(w.answers, "csi.volume."+uuid) },
 		"is in group other":              func(w *world) { w.answers["fs subvolumegroup ls"] = `[{"name":"other"}]` },
-		"mounted on ganesha": func(w *world) {
-			w.answers["session ls"] = `[{"client_metadata":{"hostname":"ganesha","entity_id":"nfs.by-hand.1","root":"/volumes/csi/` + subvolume + `/x"}}]`
-		},
-		"mounted on far": func(w *world) {
-			w.answers["session ls"] = `[{"client_metadata":{"hostname":"far","root":"/volumes/csi/` + subvolume + `/x"}}]`
-		},
+		"mounted on ganesha":             func(w *world) { w.mount("ganesha", "nfs.by-hand.1") },
+		"mounted on far":                 func(w *world) { w.mount("far", "") },
 	} {
 		w := withLeftovers(t)
 		arrange(w)
@@ -139,7 +165,7 @@ func TestDeletionKnowsEveryUser(t *testing.T) {
 
 func TestDeletionRemovesTheJournalEntryLast(t *testing.T) {
 	w := withLeftovers(t)
-	w.answers["session ls"] = `[{"client_metadata":{"entity_id":"nfs.n.1","root":"/volumes/csi/` + subvolume + `/x"}}]`
+	w.mount("own server", "nfs.n.1")
 	w.succeeds(remove(subvolume, ""))
 	w.succeeds(remove(subvolume, snapshot))
 	want := []string{`"pseudo_path":"/0001-` + uuid, `"retain_snapshots":true`, "csi.volumes.default csi.volume.pvc-1", "rm csi.volume." + uuid,
@@ -150,6 +176,27 @@ func TestDeletionRemovesTheJournalEntryLast(t *testing.T) {
 	for i := range want {
 		w.contains(w.changes[i], want[i])
 	}
+}
+
+func TestDeletionNamesTheCopyAtAnotherSite(t *testing.T) {
+	for directory, want := range map[string]string{"/volumes/csi": "its copy in g@west", "/volumes/other": "!copy"} {
+		for _, snapshot := range []string{"", snapshot} {
+			w := withLeftovers(t)
+			w.answers["mirrored directory"] = directory
+			var printed strings.Builder
+			w.plugin.Err = &printed
+			w.succeeds(remove(subvolume, snapshot))
+			w.contains(strings.Join(strings.Fields(printed.String()), " "), "f:csi/"+subvolume, snapshot, want)
+		}
+	}
+}
+
+func TestSnapshotOfAnotherClusterIsNotOrphaned(t *testing.T) {
+	w := withLeftovers(t)
+	w.answers["auth ls"] = `{"auth_dump":[{"entity":"client.healthchecker"}]}`
+	list, err := w.cephFS().Snapshots(t.Context(), true)
+	w.must(err)
+	w.contains(list, snapshot+" unknown")
 }
 
 // The PVC has the image i in pool p and RADOS namespace n. Each paragraph removes the last obstacle to flattening it.

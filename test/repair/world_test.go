@@ -77,6 +77,8 @@ type world struct {
 	// answers has scripted output, by the prefix of a Ceph command or the end of a tool's command line. A tool without an answer
 	// fails with ENOENT. Further keys script the stores: "store of a", "version of mon.a", "fsid of osd.0" and "osdmap".
 	answers map[string]string
+	// mounts are the clients of every filesystem. Unless it is nil, the connection to Ceph is a withMounts.
+	mounts []ceph.MountedClient
 	// changes records, in order, what was changed in Ceph or in a mon's store.
 	changes []string
 	// rebuilt is the request with which a mon's store was last rebuilt or isolated.
@@ -265,7 +267,11 @@ func (w *world) exec(ctx context.Context, pod *corev1.Pod, _ string, command []s
 	line := strings.TrimSuffix(strings.Join(command, " "), " --format=json")
 	switch {
 	case line == "castellan plugin connect":
-		remote.Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return ceph.Func(w.ceph), nil }}.Serve(ctx, s.In, s.Out)
+		var commander ceph.Commander = ceph.Func(w.ceph)
+		if w.mounts != nil {
+			commander = withMounts{Commander: commander, w: w}
+		}
+		remote.Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return commander, nil }}.Serve(ctx, s.In, s.Out)
 		return nil
 	case command[0] == "tar":
 		// The store arrives in small pieces, so that a key spans several writes.

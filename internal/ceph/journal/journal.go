@@ -76,6 +76,12 @@ func ReadVolume(ctx context.Context, objects ceph.Objects, at Location, name str
 	return v, v.Request != "" && sameName, nil
 }
 
+// NFSCluster returns the NFS cluster in which the driver has exported a subvolume, or "".
+func NFSCluster(ctx context.Context, objects ceph.Objects, at Location, subvolume string) (string, error) {
+	keys, err := read(ctx, objects, at, volumePrefix, subvolume)
+	return string(keys[keyNFSCluster]), err
+}
+
 // Snapshot is a snapshot of a CephFS subvolume.
 type Snapshot struct {
 	Subvolume, Name string

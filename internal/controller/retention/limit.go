@@ -24,7 +24,7 @@ const (
 	// minCapacity is the least size, 1Gi, that a volume counts as. This also limits the number of volumes.
 	minCapacity = 1 << 30
 
-	limitHint = "raise " + names.KeepDeletedLimitAnnotation + " on the StorageClass, wait for an expiry, or run kubectl castellan volume purge"
+	limitHint = "raise " + names.KeepDeletedLimitAnnotation + " on the StorageClass, wait for an expiry, or run kubectl castellan volume purge STORED_AS"
 )
 
 // limitOf returns a class's limit in bytes. With an error, it returns the default.

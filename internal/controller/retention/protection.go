@@ -287,8 +287,7 @@ func (protector) Teardown(pvc *corev1.PersistentVolumeClaim, state protection) k
 
 	retain := kit.Edit("retaining "+kit.Name(state.volume), state.volume, func(pv *volume) {
 		state.setRetentionLabel(pv)
-		pv.Labels[names.DeletedPVCLabel] = string(pvc.UID)
-		pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
+		volumes.BeginRetention(pv)
 	})
 	return kit.Plan{IfUnchanged: state.inputs, Do: []kit.Action{retain, removeFinalizer(pvc)}}
 }

@@ -3,6 +3,7 @@
 //
 // A volume in use keeps its reclaim policy. A finalizer on the PVC lets the operator change Delete to Retain at the moment
 // when Kubernetes would delete the data. Only a volume retained this way expires: it gets Delete back, and the CSI driver removes it.
+// Package usage must find the volume unused first, as for a purge.
 //
 // Every change requires the PersistentVolume to be as it was read. So does an undelete, which therefore cannot
 // race with an expiry.
@@ -10,25 +11,29 @@ package retention
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/storage/consumers"
+	"github.com/castellan-storage/castellan/internal/storage/usage"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 type volume = corev1.PersistentVolume
 
-// maxOverdue is how long after its expiry time a volume may still expire. A longer delay means that the operator was down or
-// that etcd was restored, and the volume may have been undeleted in the lost time. Its retention then starts again.
+// maxOverdue is how long after its expiry time a volume may still expire. A longer delay means that the volume was in use,
+// that the operator was down, or that etcd was restored and has lost an undelete. The retention then starts again.
 const maxOverdue = time.Hour
+
+// recheck is how often a volume that may not expire yet is checked again. Each check lists all volumes and PVCs.
+const recheck = 15 * time.Minute
 
 // Define returns the controller that lets PersistentVolumes expire. It needs the permissions in deploy/undelete.yaml.
 func Define(reader access.Reader) kit.Definition {
@@ -42,12 +47,8 @@ func Cached(pv *volume) bool {
 		return false
 	}
 
-	csi := &corev1.CSIPersistentVolumeSource{Driver: pv.Spec.CSI.Driver, VolumeHandle: pv.Spec.CSI.VolumeHandle}
-	if root := pv.Spec.CSI.VolumeAttributes[volumes.RootPath]; root != "" {
-		csi.VolumeAttributes = map[string]string{volumes.RootPath: root}
-	}
 	spec := corev1.PersistentVolumeSpec{
-		CSI:                           csi,
+		CSI:                           &corev1.CSIPersistentVolumeSource{Driver: pv.Spec.CSI.Driver, VolumeHandle: pv.Spec.CSI.VolumeHandle},
 		ClaimRef:                      pv.Spec.ClaimRef,
 		StorageClassName:              pv.Spec.StorageClassName,
 		PersistentVolumeReclaimPolicy: pv.Spec.PersistentVolumeReclaimPolicy,
@@ -65,8 +66,8 @@ type controller struct{ access.Reader }
 // observed is the input to controller.Plan.
 type observed struct {
 	now time.Time
-	// sharedWith names another volume with the same data. It is read only if the retention is about to end.
-	sharedWith string
+	// refusal says why the volume may not be removed, or is nil. It is read only if the retention is about to end.
+	refusal *usage.Refusal
 }
 
 // New implements kit.Controller.
@@ -80,12 +81,47 @@ func (c controller) Observe(ctx context.Context, pv *volume) (observed, error) {
 		return state, nil
 	}
 
-	all, err := kube.List(ctx, c.Cache, &corev1.PersistentVolumeList{}, client.UnsafeDisableDeepCopy)
-	if err != nil {
-		return state, err
+	err := c.checkUnused(ctx, pv.Name)
+	if refusal, ok := errors.AsType[*usage.Refusal](err); ok {
+		state.refusal = refusal
+		return state, nil
 	}
-	state.sharedWith = volumes.SharedWith(pv, all.Items)
-	return state, nil
+	return state, err
+}
+
+// checkUnused fails unless nothing uses the data of the volume with this name.
+func (c controller) checkUnused(ctx context.Context, name string) error {
+	// The cached volume lacks the attributes that say where the data is.
+	pv := &volume{}
+	if err := c.Live.Get(ctx, kit.Key{Name: name}, pv); err != nil {
+		return err
+	}
+
+	found, err := usage.Locate(ctx, c.Cache, pv, func(_ context.Context, namespace string) (consumers.Resolver, error) {
+		return consumers.Resolver{Live: c.Live, Namespace: namespace, OperatorNamespace: c.Operator.Namespace}, nil
+	})
+	if err != nil {
+		return err
+	}
+
+	for _, data := range found {
+		cluster, err := c.ReadingProviders().Open(ctx, data.Cluster)
+		if err != nil {
+			return err
+		}
+
+		search := usage.Search{
+			Cluster: data.Cluster, Ceph: cluster.Ceph,
+			References: func(ctx context.Context) (*usage.References, error) { return usage.ReadReferences(ctx, c.Live) },
+			Activity: func(ctx context.Context, at consumers.Location) (usage.Activity, error) {
+				return usage.ReadActivity(ctx, cluster.Ceph, at)
+			},
+		}
+		if _, err := search.CheckUnused(ctx, data.Data); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // edit returns a plan that only patches pv. what begins the description of the patch, which the volume's name completes.
@@ -106,13 +142,26 @@ func (controller) Plan(pv *volume, state observed) kit.Plan {
 	case !volumes.Temporary(pv):
 		// The policy Retain is the owner's choice and not the operator's, so the volume loses our labels and never expires.
 		return edit("accepting the reclaim policy of", pv, volumes.Disown)
-	case state.sharedWith != "":
-		// Another PersistentVolume uses the same data, so the volume is retained for good.
-		return edit("retaining the data that "+state.sharedWith+" shares with", pv, volumes.Disown)
+	case state.refusal != nil:
+		return planRefused(pv, state.refusal)
 	case volumes.Deleted(pv):
 		return planDeleted(pv, state.now)
 	}
 	return kit.Plan{}
+}
+
+// planRefused plans a volume that has reached its expiry time, and is not shown to be unused.
+func planRefused(pv *volume, refusal *usage.Refusal) kit.Plan {
+	// Whoever has made another PersistentVolume of the data relies on the policy Retain, so the volume is retained for good.
+	if refusal.SharedWith != "" {
+		return edit("retaining the data that "+refusal.SharedWith+" shares with", pv, volumes.Disown)
+	}
+
+	return kit.Plan{Wait: &kit.Wait{
+		Reason: "ExpiryBlocked", Blocked: true, For: recheck,
+		Message: "the volume of the deleted PVC " + volumes.Claim(pv) + " does not expire: " + refusal.Message,
+		Hint:    "undelete or purge the volume: " + names.DocsURL + "guides/undelete.md#when-a-volume-counts-as-used",
+	}}
 }
 
 // planDeleted plans a volume whose PVC is gone. It sets the expiry time, waits for that time, and then lets the volume expire.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -20,9 +21,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
@@ -35,6 +42,9 @@ func must(t *testing.T, err error) {
 
 // pvcUID is the UID that a store gives its first object, which is the PVC in these tests.
 const pvcUID = "uid-1"
+
+// clusterNamespace has the CephCluster of every store.
+const clusterNamespace = "rook-ceph"
 
 // annotationKeys maps fields of parseVolume's text to annotations.
 var annotationKeys = map[string]string{"expires": names.ExpiresAtAnnotation, "hold": names.UndeletingAnnotation}
@@ -54,7 +64,9 @@ func parseVolume(text string) *volume {
 	pv.Status.Phase = corev1.PersistentVolumePhase(fields[0])
 	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimPolicy(fields[1])
 	pv.Spec.StorageClassName = "class"
-	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "x.rbd.csi.ceph.com"}
+	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{
+		Driver: "x.rbd.csi.ceph.com", VolumeAttributes: map[string]string{"clusterID": clusterNamespace, "pool": "p", "imageName": "image"},
+	}
 	pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: "data", UID: pvcUID}
 
 	for _, field := range fields[2:] {
@@ -137,7 +149,9 @@ func TestPlan(t *testing.T) {
 
 func newStore(t *testing.T, objects ...client.Object) *kittest.Store {
 	scheme := runtime.NewScheme()
-	must(t, errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)))
+	must(t, errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme), csiv1.AddToScheme(scheme)))
+	objects = append(objects, &cephv1.CephCluster{Namespace: clusterNamespace, Name: "c"})
+	objects = append(objects, childtest.Bootstrapped(t, clusterNamespace)...)
 	store, err := kittest.NewStore(scheme, objects...)
 	must(t, err)
 	return store
@@ -148,8 +162,15 @@ const overdue = "Released Retain label=1h for=a expires=-1m"
 
 // policyAfter reconciles the volume once, and returns its reclaim policy and its retention label, separated by a space.
 func policyAfter(t *testing.T, cache client.Client, live client.Reader, store *kittest.Store) string {
+	return policyWith(t, cephtest.Healthy(t, 3, 1), cache, live, store)
+}
+
+// policyWith is policyAfter with a given Ceph.
+func policyWith(t *testing.T, fakeCeph *cephtest.Cluster, cache client.Client, live client.Reader, store *kittest.Store) string {
+	reader := childtest.Reader(live, fakeCeph, pods.Operator{Namespace: clusterNamespace})
+	reader.Cache = cache
 	env := kit.Env{Client: cache, Live: live, Clock: clocktesting.NewFakeClock(kittest.Epoch())}
-	operator := Define(access.Reader{Cache: cache, Live: live}).Reconciler(env)
+	operator := Define(reader).Reconciler(env)
 	_, _ = operator.Reconcile(t.Context(), reconcile.Request{Name: "pv"}) // the outcome is checked
 
 	var pv volume
@@ -175,12 +196,63 @@ func TestSharedDataIsKept(t *testing.T) {
 		other.Spec.CSI.VolumeHandle = c.handle
 		other.Spec.CSI.VolumeAttributes = map[string]string{"rootPath": c.rootPath}
 
-		Cached(pv)
-		Cached(other)
 		store := newStore(t, pv, other, classWith("off"))
 		if got := policyAfter(t, store.Client(), store.Client(), store); got != c.want {
 			t.Errorf("next to %s: got %q, want %q", c.handle, got, c.want)
 		}
+	}
+}
+
+// The PVC is applied again with spec.volumeName, and stays Pending because the volume's claimRef has the old UID.
+func TestVolumeThatAPVCNamesDoesNotExpire(t *testing.T) {
+	for name, c := range map[string]struct{ volume, want string }{
+		"control: it names another volume": {"other", "Delete"},
+		"it names this volume":             {"pv", "Retain"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			pvc := &corev1.PersistentVolumeClaim{Namespace: "shop", Name: "data"}
+			pvc.Spec.VolumeName = c.volume
+			store := newStore(t, parseVolume(overdue), classWith("1h"), pvc)
+			if got := policyAfter(t, store.Client(), store.Client(), store); !strings.HasPrefix(got, c.want) {
+				t.Errorf("the volume has the policy %s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+// An expiry has the checks of a purge. A volume that fails one keeps its retention time, so that it expires later.
+func TestExpiryHasTheChecksOfAPurge(t *testing.T) {
+	image := cephtest.Image{Pool: "p", Name: "image"}
+	for name, c := range map[string]struct {
+		arrange func(*cephtest.Cluster, *volume)
+		want    string
+	}{
+		"control": {func(*cephtest.Cluster, *volume) {}, "Delete "},
+		"open":    {func(c *cephtest.Cluster, _ *volume) { c.Watch(image, "10.0.0.1:0/1") }, "Retain 1h"},
+		"mirrored": {func(c *cephtest.Cluster, _ *volume) {
+			c.PutImage(cephtest.Image{Pool: "p", Name: "image", Mirrored: true})
+		}, "Retain 1h"},
+		"unreadable": {func(c *cephtest.Cluster, _ *volume) {
+			c.Inject(cephtest.Fault{Prefix: "rbd status", Errno: syscall.EIO})
+		}, "Retain 1h"},
+		"of no CephCluster": {func(_ *cephtest.Cluster, pv *volume) { pv.Spec.CSI.VolumeAttributes["clusterID"] = "theirs" }, "Retain 1h"},
+		"exported": {func(c *cephtest.Cluster, _ *volume) {
+			_, err := c.Mon(t.Context(), ceph.Cmd("auth get-or-create", "entity", "client.healthchecker", "caps", []string{"mon", "allow r"}))
+			must(t, err)
+		}, "Retain 1h"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fakeCeph := cephtest.Healthy(t, 3, 1)
+			must(t, pool.Create(pool.Spec{Name: "p", Type: "replicated", PGNum: 1}).Do(t.Context(), fakeCeph))
+			fakeCeph.PutImage(image)
+			pv := parseVolume(overdue)
+			c.arrange(fakeCeph, pv)
+
+			store := newStore(t, pv)
+			if got := policyWith(t, fakeCeph, store.Client(), store.Client(), store); got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
 	}
 }
 

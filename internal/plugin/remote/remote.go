@@ -25,6 +25,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/csi/provisioned"
+	"github.com/castellan-storage/castellan/internal/storage/consumers"
+	"github.com/castellan-storage/castellan/internal/storage/usage"
 )
 
 // QuorumTimeout is how long a diagnosis waits for the mons. It covers one election.
@@ -216,6 +218,27 @@ func (s session) BackingSnapshot(call JournalCall, result *journal.Snapshot) err
 // BackingSnapshot has the operator look up, in the CSI journal, the snapshot that backs a CephFS volume.
 func (c *Client) BackingSnapshot(ctx context.Context, volume JournalCall) (journal.Snapshot, error) {
 	return c.call[journal.Snapshot](ctx, "BackingSnapshot", volume)
+}
+
+// ActivityCall names an image or subvolume of the cluster in Namespace.
+type ActivityCall struct {
+	Namespace string
+	At        consumers.Location
+}
+
+// Activity asks Ceph who uses an image or subvolume.
+func (s session) Activity(call ActivityCall, result *usage.Activity) error {
+	c, err := s.server.Ceph(s.ctx, call.Namespace)
+	if err != nil {
+		return err
+	}
+	*result, err = usage.ReadActivity(s.ctx, c, call.At)
+	return err
+}
+
+// Activity has the operator call usage.ReadActivity.
+func (c *Client) Activity(ctx context.Context, namespace string, at consumers.Location) (usage.Activity, error) {
+	return c.call[usage.Activity](ctx, "Activity", ActivityCall{namespace, at})
 }
 
 // VolumesCall selects volumes of the cluster in Namespace.

@@ -5,17 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
-	"strconv"
-	"strings"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/storage/usage"
 )
 
 // journalLayout says how CSI's journal records volumes, or snapshots. The journal is a set of RADOS objects with omap keys
@@ -50,13 +46,14 @@ func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string
 		remove = entry.group().RemoveKeepingSnapshots(subvolume)
 	}
 
-	object := layout.prefix + uuidOf(cmp.Or(snapshot, subvolume))
+	object := layout.prefix + usage.UUIDOf(cmp.Or(snapshot, subvolume))
 	request, err := c.journalValue(ctx, object, layout.requestKey)
 	if err != nil {
 		return none, err
 	}
 
-	if err := c.checkUnused(ctx, entry, request); err != nil {
+	loss, err := c.checkUnused(ctx, entry, request)
+	if err != nil {
 		return none, err
 	}
 	if err := c.checkJournal(ctx, entry, object); err != nil {
@@ -66,14 +63,14 @@ func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string
 		return none, err
 	}
 
-	what := fmt.Sprintf("%s (%s) will be deleted with its data; %d Kubernetes cluster(s) were searched for users", entry.name(), request, 1+len(c.Consumers))
+	what := fmt.Sprintf("This removes %s; %d Kubernetes cluster(s) were searched for users", loss, 1+len(c.Consumers))
 	if err := c.p.Confirm(what, confirmPurge, confirm); err != nil {
 		return none, err
 	}
 
 	// The prompt may have been open for long, and something may have begun to use the data meanwhile.
 	if confirm == "" {
-		if err := c.checkUnused(ctx, entry, request); err != nil {
+		if _, err := c.checkUnused(ctx, entry, request); err != nil {
 			return none, err
 		}
 	}
@@ -134,102 +131,19 @@ func (c *CephFS) checkGroup(ctx context.Context, e Entry) error {
 	return nil
 }
 
-// checkUnused fails if anything may use an entry. request is the name under which Kubernetes requested it.
-func (c *CephFS) checkUnused(ctx context.Context, entry Entry, request string) error {
-	refs, err := c.readReferences(ctx)
-	if err != nil {
-		return err
-	}
-	if err := checkConsumers(ctx, c.cluster, c.ceph, c.Consumers); err != nil {
-		return err
-	}
+// checkUnused fails unless nothing uses an entry, and returns what goes with it. request is the name under which Kubernetes
+// requested it.
+func (c *CephFS) checkUnused(ctx context.Context, entry Entry, request string) (loss string, _ error) {
+	data := entry.data()
+	data.JournalNamespace = c.RadosNamespace
+	data.Request = request
 
-	user := refs.userOf(entry.group(), entry.Subvolume)
+	search := c.search
 	if entry.Snapshot != "" {
-		if err := c.addBackingSnapshots(ctx, refs); err != nil {
-			return err
-		}
-		user = refs.byUUID[uuidOf(entry.Snapshot)]
+		search.References = c.readSnapshotReferences
 	}
-	user = cmp.Or(user, refs.byUUID[uuidOf(request)])
-	if user != "" {
-		return fmt.Errorf("%s is used by %s", entry.name(), user)
-	}
-
-	if entry.Snapshot != "" {
-		return nil
-	}
-	return c.checkUnmounted(ctx, entry)
-}
-
-// checkConsumers fails if other Kubernetes clusters may use the storage, and the user has named none of them. Their
-// PersistentVolumes could then not be searched.
-func checkConsumers(ctx context.Context, cluster *cephv1.CephCluster, c ceph.Commander, consumers []*plugin.Plugin) error {
-	if len(consumers) > 0 {
-		return nil
-	}
-
-	exported, err := isExported(ctx, cluster, c)
-	if err != nil {
-		return err
-	}
-	if exported {
-		return errors.New("this Ceph cluster is exported to other Kubernetes clusters: name every one with --consumer-context")
-	}
-	return nil
-}
-
-// isExported reports whether other Kubernetes clusters may use the storage.
-func isExported(ctx context.Context, cluster *cephv1.CephCluster, c ceph.Commander) (bool, error) {
-	if cluster.Spec.IsExternal() {
-		return true, nil
-	}
-	users, err := auth.New(c).List(ctx)
-	if err != nil {
-		return false, err
-	}
-	// An export creates a Ceph user with healthchecker in its name, for the consumer's operator.
-	return slices.ContainsFunc(users, func(u auth.Entity) bool { return strings.Contains(u.Name, "healthchecker") }), nil
-}
-
-// checkUnmounted fails if a client has mounted the subvolume. It asks the MDSs, which also know the clients of consumers that were not named.
-func (c *CephFS) checkUnmounted(ctx context.Context, entry Entry) error {
-	nfsCluster, err := c.journalValue(ctx, volumeJournal.prefix+uuidOf(entry.Subvolume), "csi.nfs.cluster")
-	if err != nil {
-		return err
-	}
-
-	filesystem, err := fs.New(c.ceph).Get(ctx, entry.Filesystem)
-	if err != nil {
-		return err
-	}
-
-	for _, rank := range filesystem.MDSMap.In {
-		out, err := c.p.ToolOutput(ctx, c.cluster.Namespace, "ceph", "tell", "mds."+entry.Filesystem+":"+strconv.Itoa(rank), "session", "ls", "--format=json")
-		if err != nil {
-			return err
-		}
-		sessions, err := ceph.Decode[[]struct {
-			Client struct {
-				Root, Hostname string
-				User           string `json:"entity_id"`
-			} `json:"client_metadata"`
-		}]("session ls", out)
-		if err != nil {
-			return err
-		}
-
-		for _, s := range sessions {
-			mountsSubvolume := strings.HasPrefix(s.Client.Root+"/", path.Join("/volumes", entry.Group, entry.Subvolume)+"/")
-			// An NFS server mounts every export, used or not. The mount for the export that CSI created for this volume is
-			// therefore ignored. That of any other server counts as a use.
-			isOwnNFSServer := nfsCluster != "" && strings.HasPrefix(s.Client.User, "nfs."+nfsCluster+".")
-			if mountsSubvolume && !isOwnNFSServer {
-				return fmt.Errorf("%s is mounted on %s", entry.Subvolume, s.Client.Hostname)
-			}
-		}
-	}
-	return nil
+	sites, err := search.CheckUnused(ctx, data)
+	return describeLoss(data, "created as "+request, sites), err
 }
 
 // removeExport removes the export of an NFS volume, whose pseudo path ends with the volume's handle.
@@ -243,7 +157,7 @@ func (c *CephFS) removeExport(ctx context.Context, object string) error {
 	}
 
 	exports, err := ganesha.Cluster(server).PseudoPaths(ctx, c.ceph)
-	if i := slices.IndexFunc(exports, func(pseudo string) bool { return uuidOf(pseudo) == uuidOf(object) }); i >= 0 {
+	if i := slices.IndexFunc(exports, func(pseudo string) bool { return usage.UUIDOf(pseudo) == usage.UUIDOf(object) }); i >= 0 {
 		err = ganesha.Export{Cluster: ganesha.Cluster(server), Pseudo: exports[i]}.Remove().Do(ctx, c.ceph)
 	}
 	if ceph.NotFound(err) {

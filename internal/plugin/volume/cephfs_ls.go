@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
+	"github.com/castellan-storage/castellan/internal/storage/usage"
 )
 
 // The states of subvolumes and snapshots.
@@ -56,6 +56,18 @@ type Entry struct {
 
 func (e Entry) group() fs.Group { return fs.Group{FS: e.Filesystem, Name: e.Group} }
 
+func (e Entry) data() usage.Data {
+	return usage.Data{Filesystem: e.Filesystem, Group: e.Group, Subvolume: e.Subvolume, Snapshot: e.Snapshot}
+}
+
+// usedBy names an object that uses the entry, or returns "".
+func (e Entry) usedBy(refs *usage.References) string {
+	if users := refs.UsersOf(e.data()); len(users) > 0 {
+		return users[0].String()
+	}
+	return ""
+}
+
 func (e Entry) name() string { return strings.TrimSuffix(e.Subvolume+"@"+e.Snapshot, "@") }
 
 // Entries is a listing.
@@ -71,7 +83,9 @@ func (l Entries) Render(out io.Writer) error {
 	}
 
 	var rows []display.Row
+	states := map[string]int{}
 	for _, e := range l {
+		states[e.State]++
 		cells := []string{e.Filesystem, e.Subvolume, e.Group, e.State}
 		if ofSnapshots {
 			cells = []string{e.Snapshot, e.State, e.Filesystem, e.Group, e.Subvolume}
@@ -81,6 +95,9 @@ func (l Entries) Render(out io.Writer) error {
 
 	page := display.NewPage(out)
 	page.Table(append(columns, display.Column{Name: "USED BY", Wide: true}), rows)
+	if states[Unknown] > 0 {
+		page.Labeled(display.Faint, "Note: ", 0).Text(fmt.Sprintf(unknownNote, states[Unknown]))
+	}
 	return page.Err()
 }
 
@@ -92,6 +109,7 @@ type CephFS struct {
 	p           *plugin.Plugin
 	cluster     *cephv1.CephCluster
 	ceph        ceph.Commander
+	search      usage.Search
 	filesystems []fs.FS
 }
 
@@ -107,6 +125,7 @@ func OpenCephFS(ctx context.Context, p *plugin.Plugin, target plugin.Target, sco
 	}
 
 	c := &CephFS{Scope: scope, Close: operator.Close, p: p, cluster: cluster, ceph: operator.Ceph(cluster.Namespace)}
+	c.search = newSearch(p, operator, cluster, scope.Consumers)
 	all, err := fs.New(c.ceph).List(ctx)
 	if err != nil {
 		c.Close()
@@ -119,10 +138,6 @@ func OpenCephFS(ctx context.Context, p *plugin.Plugin, target plugin.Target, sco
 		return nil, errors.New(strings.TrimSpace("there is no filesystem " + scope.Filesystem))
 	}
 	return c, nil
-}
-
-func (c *CephFS) readReferences(ctx context.Context) (*references, error) {
-	return readReferences(ctx, append([]*plugin.Plugin{c.p}, c.Consumers...), "")
 }
 
 // readSubvolumes lists the subvolumes of the group in all filesystems of the scope, without their states. It fails if no
@@ -176,18 +191,19 @@ func (c *CephFS) Subvolumes(ctx context.Context, onlyStale bool) (Entries, error
 	}
 
 	// Kubernetes is read last, so that a new volume does not look stale.
-	refs, err := c.readReferences(ctx)
+	refs, err := c.search.References(ctx)
 	if err != nil {
 		return nil, err
 	}
+	searchedAll := c.search.CheckComplete(ctx) == nil
 
 	list := Entries{}
 	for _, entry := range all {
-		entry.UsedBy = refs.userOf(entry.group(), entry.Subvolume)
+		entry.UsedBy = entry.usedBy(refs)
 		switch {
 		case entry.UsedBy != "":
 			entry.State = InUse
-		case uuidOf(entry.Subvolume) == "":
+		case usage.UUIDOf(entry.Subvolume) == "":
 			entry.State = Unmanaged
 		default:
 			entry.State, err = c.unusedState(ctx, entry)
@@ -200,6 +216,9 @@ func (c *CephFS) Subvolumes(ctx context.Context, onlyStale bool) (Entries, error
 		}
 
 		stale := entry.State == Stale || entry.State == StaleWithSnapshot
+		if stale && !searchedAll {
+			entry.State = Unknown
+		}
 		selected := stale || !onlyStale
 		if selected && entry.State != snapshotRetained {
 			list = append(list, entry)
@@ -228,47 +247,53 @@ func (c *CephFS) Snapshots(ctx context.Context, onlyOrphaned bool) (Entries, err
 		}
 	}
 
-	refs, err := c.readReferences(ctx)
+	refs, err := c.readSnapshotReferences(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if len(list) > 0 {
-		if err := c.addBackingSnapshots(ctx, refs); err != nil {
-			return nil, err
-		}
-	}
+	searchedAll := c.search.CheckComplete(ctx) == nil
 
-	for i := range list {
-		e := &list[i]
-		e.State = Orphaned
-		e.UsedBy = refs.byUUID[uuidOf(e.Snapshot)]
-		if e.UsedBy != "" {
+	selected := Entries{}
+	for _, e := range list {
+		e.UsedBy = e.usedBy(refs)
+		switch {
+		case e.UsedBy != "":
 			e.State = Bound
-		} else if uuidOf(e.Snapshot) == "" {
+		case usage.UUIDOf(e.Snapshot) == "":
 			e.State = Unmanaged
+		case !searchedAll:
+			e.State = Unknown
+		default:
+			e.State = Orphaned
+		}
+		if !onlyOrphaned || e.State == Orphaned || e.State == Unknown {
+			selected = append(selected, e)
 		}
 	}
-	return slices.DeleteFunc(list, func(e Entry) bool { return onlyOrphaned && e.State != Orphaned }), nil
+	return selected, nil
 }
 
-// addBackingSnapshots records in refs the snapshots that read-only volumes are served from, so that those count as used. No
-// Kubernetes object names such a snapshot. Only the journal of the volume's filesystem does.
-func (c *CephFS) addBackingSnapshots(ctx context.Context, refs *references) error {
+// readSnapshotReferences reads the references, and adds the snapshots that read-only volumes are served from. No Kubernetes
+// object names such a snapshot. Only the journal of the volume's filesystem does.
+func (c *CephFS) readSnapshotReferences(ctx context.Context) (*usage.References, error) {
+	refs, err := c.search.References(ctx)
+	if err != nil {
+		return nil, err
+	}
+
 	for i := range c.filesystems {
 		// journalValue reads the first filesystem, so use a copy of c that has only this one.
 		one := *c
 		one.filesystems = c.filesystems[i : i+1]
-		for _, uuid := range refs.readOnly {
+		for _, uuid := range refs.ReadOnly {
 			backing, err := one.journalValue(ctx, volumeJournal.prefix+uuid, "csi.volume.backingsnapshotid")
 			if err != nil {
-				return err
+				return nil, err
 			}
-			if snapshot := uuidOf(backing); snapshot != "" {
-				refs.byUUID[snapshot] = cmp.Or(refs.byUUID[snapshot], refs.byUUID[uuid])
-			}
+			refs.AddBackingSnapshot(uuid, backing)
 		}
 	}
-	return nil
+	return refs, nil
 }
 
 // runOnJournal runs rados on CSI's journal in the first filesystem of c. It returns "" if the object or key does not exist.

@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
+	"github.com/castellan-storage/castellan/internal/storage/usage"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
@@ -44,6 +45,9 @@ const (
 	// Unknown replaces Orphaned if Kubernetes clusters that were not searched use the storage.
 	Unknown = "unknown"
 )
+
+// unknownNote explains the state Unknown. It has a %d for the number of volumes.
+const unknownNote = "%d volume(s) may belong to other Kubernetes clusters: name every one with --consumer-context"
 
 // Row is a volume, or the sum of a namespace's. Sizes are in bytes, and Used is nil if it is not known.
 // Namespace and PVC of an orphan are those that Ceph has recorded.
@@ -103,6 +107,7 @@ type lister struct {
 	p       *plugin.Plugin
 	cluster *cephv1.CephCluster
 	ceph    ceph.Commander
+	search  usage.Search
 	// inCeph holds the images and subvolumes, by Row.StoredAs. readCeph fills it and metadataPools.
 	inCeph map[string]cephVolume
 	// metadataPools is by filesystem.
@@ -133,7 +138,8 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 	operator, cephErr := p.Connect(ctx, cluster.Namespace)
 	if cephErr == nil {
 		defer operator.Close()
-		l.ceph = operator.Ceph(cluster.Namespace)
+		l.search = newSearch(p, operator, cluster, q.Consumers)
+		l.ceph = l.search.Ceph
 	}
 
 	var loads map[string]images.Load
@@ -341,16 +347,11 @@ func (l *lister) addRecords(ctx context.Context, rows []Row) error {
 // readRowsWithoutPV returns the rows of the images and subvolumes that have no PersistentVolume of this Ceph cluster. It
 // searches all named Kubernetes clusters for other objects that use them.
 func (l *lister) readRowsWithoutPV(ctx context.Context, withoutPV map[string]cephVolume) (rows []Row, _ error) {
-	refs, err := readReferences(ctx, append([]*plugin.Plugin{l.p}, l.Consumers...), "")
+	refs, err := l.search.References(ctx)
 	if err != nil {
 		return nil, err
 	}
-
-	exported, err := isExported(ctx, l.cluster, l.ceph)
-	if err != nil {
-		exported = true // in doubt, call no volume orphaned
-	}
-	searchedAll := len(l.Consumers) > 0 || !exported
+	searchedAll := l.search.CheckComplete(ctx) == nil // in doubt, call no volume orphaned
 
 	for storedAs, v := range withoutPV {
 		r := Row{StoredAs: storedAs, State: v.state(refs, searchedAll)}
@@ -370,7 +371,7 @@ func (l *lister) readRowsWithoutPV(ctx context.Context, withoutPV map[string]cep
 func rowOf(pv *corev1.PersistentVolume, at consumers.Location) Row {
 	row := Row{Volume: pv.Name, State: strings.ToLower(string(pv.Status.Phase)), Size: uint64(max(pv.Spec.Capacity.Storage().Value(), 0))}
 	row.Namespace, row.PVC, _ = strings.Cut(volumes.Claim(pv), "/")
-	row.StoredAs = storedAs(at)
+	row.StoredAs = usage.Of(pv, at).String()
 	if root := pv.Spec.CSI.VolumeAttributes[volumes.RootPath]; root != "" && at.Subvolume == "" {
 		row.StoredAs = at.Filesystem + ":" + root
 	}
@@ -387,14 +388,6 @@ func rowOf(pv *corev1.PersistentVolume, at consumers.Location) Row {
 	return row
 }
 
-// storedAs formats a location for Row.StoredAs.
-func storedAs(at consumers.Location) string {
-	if at.Filesystem != "" {
-		return subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, at.Subvolume)
-	}
-	return path.Join(at.Pool, at.RadosNamespace, at.Image)
-}
-
 // deletedState returns the state of a volume whose PVC is gone.
 func deletedState(pv *corev1.PersistentVolume) string {
 	switch {
@@ -408,24 +401,24 @@ func deletedState(pv *corev1.PersistentVolume) string {
 
 // state describes an image or subvolume without a PersistentVolume. It returns "" for the images that CSI creates
 // for snapshots and clones, which are not listed. searchedAll says that refs covers all Kubernetes clusters that use the storage.
-func (v cephVolume) state(refs *references, searchedAll bool) string {
+func (v cephVolume) state(refs *usage.References, searchedAll bool) string {
 	isImage := v.image != nil
-	user := refs.byUUID[uuidOf(v.name)]
-	if !isImage {
-		user = refs.userOf(v.group, v.name)
+	users := refs.UsersOf(usage.Data{Filesystem: v.group.FS, Group: v.group.Name, Subvolume: v.name})
+	if isImage {
+		users = refs.UsersOf(usage.Data{Image: v.name})
 	}
 
-	isSnapshot := strings.HasPrefix(v.name, "csi-snap-") || strings.HasPrefix(user, "VolumeSnapshotContent ")
+	isSnapshot := strings.HasPrefix(v.name, "csi-snap-") || slices.ContainsFunc(users, func(u usage.User) bool { return u.Kind == usage.KindSnapshot })
 	clone, hasTempSuffix := strings.CutSuffix(v.name, "-temp")
-	isIntermediate := hasTempSuffix && uuidOf(clone) != ""
+	isIntermediate := hasTempSuffix && usage.UUIDOf(clone) != ""
 
 	// Orphaned invites a purge, so it comes last, after every other explanation.
 	switch {
 	case isImage && (isSnapshot || isIntermediate):
 		return ""
-	case user != "":
+	case len(users) > 0:
 		return Elsewhere
-	case uuidOf(v.name) == "":
+	case usage.UUIDOf(v.name) == "":
 		return Unmanaged
 	case isImage && v.image.Mirrored:
 		return Mirrored
@@ -527,7 +520,7 @@ func (l *Listing) setRows(rows []Row) {
 		noteCount(func(r Row) bool { return r.Used == nil }, "the use of %d volume(s) is unknown: an image lacks the feature object-map "+
 			"(see rbd du), there are too many subvolumes (choose a namespace with -n), the volume is static, or Ceph has no such volume")
 	}
-	noteCount(func(r Row) bool { return r.State == Unknown }, "%d volume(s) may belong to other Kubernetes clusters: name every one with --consumer-context")
+	noteCount(func(r Row) bool { return r.State == Unknown }, unknownNote)
 
 	if l.query.ByNamespace {
 		rows = sumByNamespace(rows)

@@ -129,7 +129,10 @@ func (l Listing) stateText(r Row) string {
 	if r.ExpiresAt == nil {
 		return r.State
 	}
-	return r.State + ", expires in " + duration.ShortHumanDuration(max(r.ExpiresAt.Sub(l.now), 0))
+	if r.ExpiresAt.Before(l.now) {
+		return r.State + ", overdue"
+	}
+	return r.State + ", expires in " + duration.ShortHumanDuration(r.ExpiresAt.Sub(l.now))
 }
 
 func (r Row) usedText() string {

@@ -50,14 +50,16 @@ func TestList(t *testing.T) {
 	// in ns.
 	fakeCeph.SetImageLoads("p", map[string][6]float64{"live": {30, 0, 1024, 0, 1e6, 0}, "logs": {10, 5, 1024, 512, 5e6, 2e6}})
 
+	// The image of each of these volumes has the name of the PersistentVolume.
+	named := func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeAttributes["imageName"] = pv.Name }
 	claimed := func(name string) *corev1.PersistentVolume {
-		return keptVolume(name, bound, func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name = "web", name })
+		return keptVolume(name, named, bound, func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name = "web", name })
 	}
-	foreign := keptVolume("csi-vol-"+uuid+"3", func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeAttributes["clusterID"] = "theirs" })
+	foreign := keptVolume("csi-vol-"+uuid+"3", named, func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeAttributes["clusterID"] = "theirs" })
 	operator := &corev1.Pod{Namespace: "rook-ceph", Name: "o", Labels: map[string]string{"app": plugin.OperatorName}}
 	operator.Status.Phase = corev1.PodRunning
 	cluster := &cephv1.CephCluster{Namespace: "rook-ceph", Name: "c"}
-	p, _ := newPlugin(t, cluster, operator, keptVolume("old"), claimed("live"), claimed("logs"), foreign)
+	p, _ := newPlugin(t, cluster, operator, keptVolume("old", named), claimed("live"), claimed("logs"), foreign)
 
 	// Once down is set, the connection to Ceph fails with it.
 	var down error
@@ -126,7 +128,7 @@ func TestList(t *testing.T) {
 	if got := list(Query{}); strings.Contains(got, Orphaned) || !strings.Contains(got, "--consumer-context") {
 		t.Errorf("an exported cluster lists:\n%s\nwant no orphan, and a note about --consumer-context", got)
 	}
-	consumer, _ := newPlugin(t, keptVolume("csi-vol-"+uuid+"1"))
+	consumer, _ := newPlugin(t, keptVolume("csi-vol-"+uuid+"1", named))
 	if got := list(Query{Consumers: []*plugin.Plugin{consumer}}); !strings.Contains(got, "used-elsewhere 1 MiB 0 B p/csi-vol-#1") {
 		t.Errorf("with a consumer, the listing is:\n%s\nwant csi-vol-#1 to be used elsewhere", got)
 	}

@@ -4,28 +4,27 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/recovery/attach"
-	"github.com/castellan-storage/castellan/internal/storage/consumers"
+	"github.com/castellan-storage/castellan/internal/storage/usage"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 // Deletion selects a volume that no PVC uses: that of a deleted PVC, one that is reserved for a PVC, or an orphan, which has
 // no PersistentVolume. A volume that a restore has found is an orphan.
 type Deletion struct {
-	// PVC is the former PVC. In place of its name, the user may give the volume's name in Ceph, as in Row.StoredAs.
+	// PVC is the former PVC. In place of its name, the user may give the volume's name in Ceph, as in Row.StoredAs. Purge
+	// takes only that.
 	PVC client.ObjectKey
-	// Volume names the PersistentVolume, or the volume in Ceph. It is needed only if several volumes had a PVC of this name.
+	// Volume names the PersistentVolume, or the volume in Ceph. Undelete needs it if several volumes had a PVC of this name.
 	Volume string
 	// Cluster is the name of the CephCluster whose orphans are searched, or "" for all.
 	Cluster string
@@ -37,7 +36,7 @@ type Deletion struct {
 
 // selects reports whether d selects the volume with this former PVC, PersistentVolume and UUID.
 func (d Deletion) selects(claim, pv, uuid string) bool {
-	hasUUID := func(text string) bool { return uuid != "" && uuidOf(text) == uuid }
+	hasUUID := func(text string) bool { return uuid != "" && usage.UUIDOf(text) == uuid }
 	chosen := d.Volume == "" || d.Volume == pv || hasUUID(d.Volume)
 	return chosen && (claim == d.PVC.String() || hasUUID(d.PVC.Name))
 }
@@ -46,7 +45,7 @@ func (d Deletion) selects(claim, pv, uuid string) bool {
 func (d Deletion) matches(pv *corev1.PersistentVolume) bool {
 	_, ours := volumes.Of(pv)
 	unclaimed := volumes.Deleted(pv) || volumes.Reserved(pv)
-	return ours && unclaimed && d.selects(volumes.Claim(pv), pv.Name, uuidOf(pv.Spec.CSI.VolumeHandle))
+	return ours && unclaimed && d.selects(volumes.Claim(pv), pv.Name, usage.UUIDOf(pv.Spec.CSI.VolumeHandle))
 }
 
 func (d Deletion) notFound() error {
@@ -69,16 +68,32 @@ func (u unclaimed) claim() client.ObjectKey {
 	return client.ObjectKey{Namespace: u.pv.Spec.ClaimRef.Namespace, Name: u.pv.Spec.ClaimRef.Name}
 }
 
-// String returns the value of --volume for the volume, and its time of creation.
-func (u unclaimed) String() string {
+// created returns when the PersistentVolume, or else the orphan, was created.
+func (u unclaimed) created() time.Time {
 	if u.pv == nil {
-		return fmt.Sprintf("%s (created %s)", u.orphan.Name, attach.FormatTime(u.orphan.Created))
+		return u.orphan.Created
 	}
-	return fmt.Sprintf("%s (created %s)", u.pv.Name, attach.FormatTime(u.pv.CreationTimestamp.Time))
+	return u.pv.CreationTimestamp.Time
 }
 
-// find returns the one volume that d selects, or nil if there is none.
-func (d Deletion) find(ctx context.Context, p *plugin.Plugin) (*unclaimed, error) {
+// String returns the value of --volume for the volume, and its time of creation.
+func (u unclaimed) String() string {
+	name := u.orphan.Name
+	if u.pv != nil {
+		name = u.pv.Name
+	}
+	return fmt.Sprintf("%s (created %s)", name, attach.FormatTime(u.created()))
+}
+
+// kept holds the volumes that a Deletion selects.
+type kept struct {
+	found []unclaimed
+	// incomplete says why Ceph could not be searched for orphans, or is nil.
+	incomplete error
+}
+
+// findKept returns the volumes that d selects.
+func (d Deletion) findKept(ctx context.Context, p *plugin.Plugin) (kept, error) {
 	var found []unclaimed
 	var withPV []string
 	if err := volumes.Each(ctx, p.Client, func(pv *corev1.PersistentVolume) {
@@ -89,19 +104,29 @@ func (d Deletion) find(ctx context.Context, p *plugin.Plugin) (*unclaimed, error
 			withPV = append(withPV, provisioned.UUIDOf(pv.Spec.CSI.VolumeHandle))
 		}
 	}); err != nil {
+		return kept{}, err
+	}
+
+	orphans, err := d.findOrphans(ctx, p, withPV)
+	return kept{found: append(found, orphans...), incomplete: err}, nil
+}
+
+// find returns the one volume that d selects for an undelete, or nil if there is none.
+func (d Deletion) find(ctx context.Context, p *plugin.Plugin) (*unclaimed, error) {
+	candidates, err := d.findKept(ctx, p)
+	if err != nil {
 		return nil, err
 	}
 
 	// A failure to search Ceph is fatal only if no PersistentVolume was found, so that a deleted PVC can be undeleted while
 	// Ceph is down.
-	orphans, err := d.findOrphans(ctx, p, withPV)
-	if err != nil && len(found) == 0 {
-		return nil, fmt.Errorf("no PersistentVolume is kept for a deleted PVC %s, and Ceph could not be searched for an orphan: %w", d.PVC, err)
+	found := candidates.found
+	if candidates.incomplete != nil {
+		if len(found) == 0 {
+			return nil, fmt.Errorf("no PersistentVolume is kept for a deleted PVC %s, and Ceph could not be searched for an orphan: %w", d.PVC, candidates.incomplete)
+		}
+		p.Progress("Ceph could not be searched for other volumes of this PVC: %v", candidates.incomplete)
 	}
-	if err != nil {
-		p.Progress("Ceph could not be searched for other volumes of this PVC: %v", err)
-	}
-	found = append(found, orphans...)
 
 	switch len(found) {
 	case 0:
@@ -133,7 +158,7 @@ func (d Deletion) findOrphans(ctx context.Context, p *plugin.Plugin, withPV []st
 			return nil, err
 		}
 		for _, orphan := range inputs.WithoutPV() {
-			if d.selects(orphan.Claim().String(), orphan.Name, uuidOf(orphan.Name)) {
+			if d.selects(orphan.Claim().String(), orphan.Name, usage.UUIDOf(orphan.Name)) {
 				found = append(found, unclaimed{orphan: orphan, inputs: inputs})
 			}
 		}
@@ -169,130 +194,4 @@ func readRecords(ctx context.Context, p *plugin.Plugin, namespace string, except
 
 	in.Volumes.Found, err = operator.Volumes(ctx, namespace, provisioned.Query{Except: except, IgnoreDeleted: true, JournalNamespaces: in.JournalNamespaces})
 	return in.Volumes, err
-}
-
-// usageCheck checks whether anything uses the data of a PersistentVolume, which need not exist yet.
-type usageCheck struct {
-	Deletion
-	p  *plugin.Plugin
-	pv *corev1.PersistentVolume
-	// orphan is true if the PersistentVolume does not exist, so that the volume may be another Kubernetes cluster's.
-	orphan  bool
-	cluster *cephv1.CephCluster
-	// at is where in Ceph the data is stored.
-	at consumers.Location
-}
-
-// newUsageCheck finds the cluster and the location of a PersistentVolume, and returns the check for it. orphan is as in usageCheck.
-func (d Deletion) newUsageCheck(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentVolume, orphan bool) (usageCheck, error) {
-	clusters, err := d.clusters(ctx, p)
-	if err != nil {
-		return usageCheck{}, err
-	}
-
-	for i := range clusters {
-		cluster := &clusters[i]
-		operatorNamespace, err := p.OperatorNamespaceOf(ctx, cluster.Namespace)
-		if err != nil {
-			return usageCheck{}, err
-		}
-		locate, err := consumers.Resolver{Live: p.Client, Namespace: cluster.Namespace, OperatorNamespace: operatorNamespace}.Locator(ctx)
-		if err != nil {
-			return usageCheck{}, err
-		}
-		if at, ours := locate(pv); ours {
-			return usageCheck{Deletion: d, p: p, pv: pv, orphan: orphan, cluster: cluster, at: at}, nil
-		}
-	}
-	return usageCheck{}, fmt.Errorf("PersistentVolume %s leads to no CephCluster, so nothing shows that it is unused", pv.Name)
-}
-
-// storedAs returns the volume's name in Ceph, as in Row.StoredAs.
-func (u usageCheck) storedAs() string { return storedAs(u.at) }
-
-// checkNoObject fails if an object in Kubernetes uses the volume. For an orphan, it also fails if a Kubernetes cluster that
-// was not searched may use it.
-func (u usageCheck) checkNoObject(ctx context.Context) error {
-	refs, err := readReferences(ctx, append([]*plugin.Plugin{u.p}, u.Consumers...), u.pv.UID)
-	if err != nil {
-		return err
-	}
-
-	user := refs.byUUID[uuidOf(u.pv.Spec.CSI.VolumeHandle)]
-	if u.at.Filesystem != "" {
-		user = refs.userOf(fs.Group{FS: u.at.Filesystem, Name: u.at.Group}, u.at.Subvolume)
-	}
-	if user != "" {
-		return fmt.Errorf("%s is used by %s", u.storedAs(), user)
-	}
-
-	if !u.orphan {
-		return checkNotAwaited(ctx, u.p.Client, u.pv)
-	}
-
-	operator, err := u.p.Connect(ctx, u.cluster.Namespace)
-	if err != nil {
-		return err
-	}
-	defer operator.Close()
-	return checkConsumers(ctx, u.cluster, operator.Ceph(u.cluster.Namespace), u.Consumers)
-}
-
-// checkNotAwaited fails if a PersistentVolume is reserved for a PVC that is about to bind it.
-func checkNotAwaited(ctx context.Context, c client.Reader, pv *corev1.PersistentVolume) error {
-	if !volumes.Reserved(pv) {
-		return nil
-	}
-
-	key := unclaimed{pv: pv}.claim()
-	pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, c, key)
-	if err != nil {
-		return plugin.Explain(err, "reading PVC "+key.String())
-	}
-	if pvc != nil && (pvc.Spec.VolumeName == "" || pvc.Spec.VolumeName == pv.Name) {
-		return fmt.Errorf("PVC %s is about to bind PersistentVolume %s", key, pv.Name)
-	}
-	return nil
-}
-
-// checkNoClient fails if a client has the volume open. It asks Ceph, which also knows the clients outside Kubernetes. It also
-// fails for an orphaned image that is mirrored, because the other site may use it.
-func (u usageCheck) checkNoClient(ctx context.Context) error {
-	if u.at.Filesystem != "" {
-		scope := Scope{Filesystem: u.at.Filesystem, Group: u.at.Group, RadosNamespace: u.at.JournalNamespace}
-		c, err := OpenCephFS(ctx, u.p, plugin.Target{Namespace: u.cluster.Namespace, Name: u.cluster.Name, Explicit: true}, scope)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		return c.checkUnmounted(ctx, Entry{Filesystem: u.at.Filesystem, Group: u.at.Group, Subvolume: u.at.Subvolume})
-	}
-
-	// A node can name an image as it likes, so each value is joined to its flag, and cannot be taken for a flag itself.
-	// --namespace is left out if it is empty, which rbd refuses.
-	image := []string{"--pool=" + u.at.Pool, "--image=" + u.at.Image}
-	if u.at.RadosNamespace != "" {
-		image = append(image, "--namespace="+u.at.RadosNamespace)
-	}
-
-	status, err := rbd[imageStatus](ctx, u.p, u.cluster.Namespace, append([]string{"status"}, image...)...)
-	switch {
-	case plugin.ToolNotFound(err) && !u.orphan:
-		return nil // the image is gone, and only the PersistentVolume is left
-	case err != nil:
-		return err
-	case len(status.Watchers) > 0:
-		return fmt.Errorf("%s is open on %s", u.storedAs(), status.Watchers[0].Address)
-	case !u.orphan:
-		return nil
-	}
-
-	// An image that is not mirrored has no state or, if it has the feature journaling, the state "disabled".
-	info, err := rbd[struct{ Mirroring struct{ State string } }](ctx, u.p, u.cluster.Namespace, append([]string{"info"}, image...)...)
-	if err == nil && info.Mirroring.State != "" && info.Mirroring.State != "disabled" {
-		return fmt.Errorf("%s is mirrored, so a PVC of the other site may use it; to keep the data there, fail over to that site. "+
-			"If neither site needs the data, disable the image's mirroring where it is primary, which deletes the other site's copy: "+
-			names.DocsURL+"guides/disaster-recovery.md#retire-a-site", u.storedAs())
-	}
-	return err
 }

@@ -1,11 +1,11 @@
 package volume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
@@ -32,13 +33,11 @@ type site struct {
 	p     *plugin.Plugin
 	store *kittest.Store
 	ceph  *cephtest.Cluster
-	// tools maps a part of a command line, such as "rbd status", to the output of that tool.
-	tools map[string]string
 }
 
 func newSite(t *testing.T, objects ...client.Object) *site {
 	ctx := t.Context()
-	s := &site{t: t, ceph: cephtest.Healthy(t, 3, 1), tools: map[string]string{"rbd status": "{}", "rbd info": "{}", "session ls": "[]", "listomapkeys": ""}}
+	s := &site{t: t, ceph: cephtest.Healthy(t, 3, 1)}
 	for _, name := range []string{"p", "meta", "data"} {
 		must(t, pool.Create(pool.Spec{Name: name, Type: "replicated", PGNum: 1}).Do(ctx, s.ceph))
 	}
@@ -54,24 +53,30 @@ func newSite(t *testing.T, objects ...client.Object) *site {
 	s.p, s.store = newPlugin(t, append(objects, operator, &cephv1.CephCluster{Namespace: "rook-ceph", Name: "c"},
 		class("block", "x.rbd.csi.ceph.com", "pool", "p"), class("files", "x.cephfs.csi.ceph.com", "fsName", "fs"))...)
 
-	// A command in the operator's pod is either one of the tools, or the connection to Ceph.
-	s.p.Exec = func(ctx context.Context, _ *corev1.Pod, _ string, command []string, streams plugin.Streams) error {
-		if slices.ContainsFunc(command, func(arg string) bool { return strings.HasSuffix(arg, "=") }) {
-			return errors.New("rbd: the argument for an option should follow immediately after the equal sign")
-		}
-		for part, out := range s.tools {
-			if strings.Contains(strings.Join(command, " "), part) {
-				_, err := io.WriteString(streams.Out, out)
-				return err
-			}
-		}
+	s.p.Exec = func(ctx context.Context, _ *corev1.Pod, _ string, _ []string, streams plugin.Streams) error {
 		remote.Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return s.ceph, nil }}.Serve(ctx, streams.In, streams.Out)
 		return nil
 	}
 	return s
 }
 
+// export adds the user that shows that the cluster is exported to other Kubernetes clusters.
+func (s *site) export() {
+	_, err := s.ceph.Mon(s.t.Context(), ceph.Cmd("auth get-or-create", "entity", "client.healthchecker", "caps", []string{"mon", "allow r"}))
+	must(s.t, err)
+}
+
+// mirror replaces the image of addOrphan with a mirrored one.
+func (s *site) mirror() {
+	_, err := s.ceph.Run(s.t.Context(), tool.Call{Program: "rbd", Args: []string{"remove", "--pool=p", "--image=" + orphanName}})
+	must(s.t, err)
+	s.ceph.PutImage(cephtest.Image{Pool: "p", Name: orphanName, Mirrored: true})
+}
+
 const orphanName = "csi-vol-" + uuid + "1"
+
+// orphanStoredAs has the whole names of the two kinds of addOrphan.
+var orphanStoredAs = map[string]string{"image": "p/" + orphanName, "subvolume": "fs:csi/" + orphanName}
 
 // addOrphan adds an image or subvolume named orphanName, as the driver would have created it for the PVC shop/NAME. kind is
 // "image" or "subvolume". name is "" if the PVC's name was not recorded.
@@ -225,7 +230,7 @@ func TestEveryUnclaimedVolumeCanBePurged(t *testing.T) {
 			s.addOrphan(name, "data")
 		}
 
-		_, err := Purge(t.Context(), s.p, shopData, confirmPurge)
+		_, err := Purge(t.Context(), s.p, storedAs(cmp.Or(orphanStoredAs[name], wholeName("pvc-old").PVC.Name)), confirmPurge)
 		must(t, err)
 		if spec := readVolume(t, s.store, "pvc-old").Spec; spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimDelete || spec.ClaimRef.UID == "" {
 			t.Errorf("%s: the PersistentVolume has %+v, want the policy Delete and the UID of no PVC", name, spec)
@@ -245,24 +250,20 @@ func TestOrphanThatIsUsedIsNotPurged(t *testing.T) {
 			})))
 		}
 	}
-	// The user healthchecker shows that the cluster is exported to other Kubernetes clusters.
-	export := func(s *site) {
-		_, err := s.ceph.Mon(t.Context(), ceph.Cmd("auth get-or-create", "entity", "client.healthchecker", "caps", []string{"mon", "allow r"}))
-		must(t, err)
-	}
-	mirror := func(s *site) { s.tools["rbd info"] = `{"mirroring":{"state":"enabled"}}` }
+	export := (*site).export
+	mirror := (*site).mirror
 
 	for _, tc := range []struct {
 		kind, want string
 		use        func(*site)
 	}{
-		{kind: "image", want: "is open on 10.0.0.1", use: func(s *site) { s.tools["rbd status"] = `{"watchers":[{"address":"10.0.0.1:0/1"}]}` }},
+		{kind: "image", want: "is open on 10.0.0.1", use: func(s *site) { s.ceph.Watch(cephtest.Image{Pool: "p", Name: orphanName}, "10.0.0.1:0/1") }},
 		{kind: "image", want: "is mirrored", use: mirror},
 		{kind: "image", want: "deletes the other site's copy", use: mirror},
 		{kind: "image", want: "--consumer-context", use: export},
 		{kind: "subvolume", want: "used by PersistentVolume static", use: addStatic(map[string]string{"staticVolume": "true", "rootPath": "/volumes/csi"})},
 		{kind: "subvolume", want: "is mounted on far", use: func(s *site) {
-			s.tools["session ls"] = `[{"client_metadata":{"hostname":"far","root":"/volumes/csi/` + orphanName + `/x"}}]`
+			s.ceph.SetMounts(cephtest.Mount{FS: "fs", Root: "/volumes/csi/" + orphanName + "/x", Hostname: "far", IP: "10.0.0.1"})
 		}},
 	} {
 		for _, duringThePrompt := range []bool{false, true} {
@@ -278,7 +279,7 @@ func TestOrphanThatIsUsedIsNotPurged(t *testing.T) {
 				tc.use(s)
 			}
 
-			_, err := Purge(t.Context(), s.p, shopData, confirm)
+			_, err := Purge(t.Context(), s.p, storedAs(orphanStoredAs[tc.kind]), confirm)
 			created := s.p.Client.Get(t.Context(), kit.Key{Name: "pvc-old"}, &corev1.PersistentVolume{}) == nil
 			if err == nil || !strings.Contains(err.Error(), tc.want) || created {
 				t.Errorf("%s (during the prompt: %t): got %v, want %q and no PersistentVolume", tc.kind, duringThePrompt, err, tc.want)
@@ -301,4 +302,40 @@ type confirmAfter func()
 func (first confirmAfter) Read(p []byte) (int, error) {
 	first()
 	return copy(p, confirmPurge+"\n"), io.EOF
+}
+
+// A PersistentVolume with the policy Retain was deleted under its PVC, which is now Lost.
+func TestVolumeOfALostPVCCanBeUndeleted(t *testing.T) {
+	pvc := pendingPVC("data", corev1.PersistentVolumeFilesystem)
+	pvc.Status.Phase = corev1.ClaimLost
+	s := newSite(t, pvc)
+	must(t, s.p.Client.Get(t.Context(), shopData.PVC, pvc))
+	s.addOrphan("image", "data")
+	journal := ceph.Object{Pool: "p", Name: "csi.volume." + uuid + "1"}
+	must(t, s.ceph.SetOmap(t.Context(), journal, map[string][]byte{"csi.volname": []byte("pvc-" + pvc.UID)}))
+
+	listing, err := List(t.Context(), s.p, Query{Target: plugin.Target{Namespace: "rook-ceph"}, OnlyDeleted: true})
+	if err != nil || len(listing.Volumes) != 1 || listing.Volumes[0].State != Orphaned {
+		t.Fatalf("control: volume ls --deleted has %+v, %v", listing.Volumes, err)
+	}
+	if err := s.undelete("shop", listing.Volumes[0].StoredAs, "shop/rescued"); err != nil && !strings.Contains(err.Error(), "shop/data") {
+		t.Errorf("the listed orphan cannot be undeleted, and the error does not name the PVC in the way: %v", err)
+	}
+}
+
+// Kubernetes binds a Lost PVC again once a PersistentVolume of the old name has its UID. Until then, the data is not unused.
+func TestLostPVCGetsItsVolumeBack(t *testing.T) {
+	pvc := pendingPVC("data", corev1.PersistentVolumeFilesystem)
+	pvc.Spec.VolumeName = "pvc-old"
+	pvc.Status.Phase = corev1.ClaimLost
+	s := newSite(t, pvc)
+	s.addOrphan("image", "data")
+
+	_, err := Purge(t.Context(), s.p, storedAs("p/"+orphanName), confirmPurge)
+	if want := "is used by PVC shop/data"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("a purge returned %v, want %q", err, want)
+	}
+
+	must(t, s.undelete("shop", "data", ""))
+	s.checkBound("pvc-old", shopData.PVC)
 }

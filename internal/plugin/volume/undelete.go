@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/recovery/attach"
+	"github.com/castellan-storage/castellan/internal/storage/usage"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
@@ -118,30 +119,47 @@ func (d Deletion) reserveOrphan(ctx context.Context, p *plugin.Plugin, found unc
 		return nil, err
 	}
 
-	exists := slices.ContainsFunc(inputs.PVCs, func(pvc corev1.PersistentVolumeClaim) bool { return client.ObjectKeyFromObject(&pvc) == to })
+	pv := plan.Create[0].(*corev1.PersistentVolume)
+	i := slices.IndexFunc(inputs.PVCs, func(pvc corev1.PersistentVolumeClaim) bool { return client.ObjectKeyFromObject(&pvc) == to })
 	isPending := plan.Pins[to] != ""
 	mayTake := isPending && d.intoPending
-	if exists && !mayTake {
+	if i >= 0 && !mayTake && !hasLost(&inputs.PVCs[i], pv) {
 		return nil, nameTaken(to)
 	}
 
-	pv := plan.Create[0].(*corev1.PersistentVolume)
-	const isOrphan = true
-	usage, err := d.newUsageCheck(ctx, p, pv, isOrphan)
-	if err != nil {
-		return nil, err
-	}
-
-	// An image must have no other user, because two PersistentVolumes of it could be mounted at once. A subvolume may be
-	// shared.
-	if usage.at.Filesystem == "" {
-		if err := usage.checkNoObject(ctx); err != nil {
+	// An image must have no other PersistentVolume, because two could be mounted at once. A subvolume may be shared.
+	if found.orphan.Filesystem == "" {
+		err := searchEach(ctx, p, d.Consumers, pv, func(search usage.Search, data usage.Data) error { return search.CheckNoVolume(ctx, data) })
+		if err != nil {
 			return nil, err
 		}
 	}
 
 	p.Progress("Creating PersistentVolume %s for %s", pv.Name, found.orphan)
 	return pv, plan.Apply(ctx, p.Client)
+}
+
+// hasLost reports whether a PVC was bound to a PersistentVolume of this name, which was then deleted under it. Kubernetes binds
+// the two again once the volume's claimRef has the PVC's UID.
+func hasLost(pvc *corev1.PersistentVolumeClaim, pv *corev1.PersistentVolume) bool {
+	return pvc.Status.Phase == corev1.ClaimLost && pvc.Spec.VolumeName == pv.Name && pvc.DeletionTimestamp == nil
+}
+
+// checkNotAwaited fails if a PersistentVolume is reserved for a PVC that is about to bind it.
+func checkNotAwaited(ctx context.Context, c client.Reader, pv *corev1.PersistentVolume) error {
+	if !volumes.Reserved(pv) {
+		return nil
+	}
+
+	key := unclaimed{pv: pv}.claim()
+	pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, c, key)
+	if err != nil {
+		return plugin.Explain(err, "reading PVC "+key.String())
+	}
+	if pvc != nil && (pvc.Spec.VolumeName == "" || pvc.Spec.VolumeName == pv.Name) {
+		return fmt.Errorf("PVC %s is about to bind PersistentVolume %s", key, pv.Name)
+	}
+	return nil
 }
 
 func nameTaken(pvc client.ObjectKey) error {
@@ -225,7 +243,8 @@ func Rebind(ctx context.Context, p *plugin.Plugin, d Deletion, to client.ObjectK
 // cases:
 //   - An earlier run has created the PVC and was interrupted. The result is the volume of that run.
 //   - An earlier run has written the PVC into the volume's claimRef. The result is only alreadyRebound.
-//   - Otherwise exactly one volume must match d, and the PVC must not exist, or be a pending one that --to names.
+//   - Otherwise exactly one volume must match d, and the PVC must not exist, be a pending one that --to names, or have
+//     lost that volume.
 func findVolume(ctx context.Context, c client.Reader, d Deletion, to client.ObjectKey, pvc *corev1.PersistentVolumeClaim,
 ) (_ *corev1.PersistentVolume, alreadyRebound bool, _ error) {
 	createdByUndelete := pvc != nil && pvc.DeletionTimestamp == nil && pvc.Annotations[names.UndeletedFromAnnotation] == d.PVC.String()
@@ -262,7 +281,7 @@ func findVolume(ctx context.Context, c client.Reader, d Deletion, to client.Obje
 
 	isPending := pvc != nil && pvc.DeletionTimestamp == nil && (pvc.Spec.VolumeName == "" || pvc.Spec.VolumeName == pv.Name)
 	mayTake := isPending && d.intoPending
-	if pvc != nil && !mayTake {
+	if pvc != nil && !mayTake && !hasLost(pvc, pv) {
 		return nil, false, nameTaken(to)
 	}
 	return pv, false, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"strings"
 	"testing"
 	"time"
@@ -42,7 +43,7 @@ func keptVolume(name string, changes ...func(*corev1.PersistentVolume)) *corev1.
 	if err := yaml.UnmarshalStrict(fmt.Appendf(nil, `
 metadata: {name: %s, labels: {%s: 2d, %s: old}, annotations: {%s: "2026-01-03T00:00:00Z"}}
 spec:
-  csi: {driver: x.rbd.csi.ceph.com, volumeHandle: h, volumeAttributes: {clusterID: rook-ceph, pool: p, imageName: %[1]s}}
+  csi: {driver: x.rbd.csi.ceph.com, volumeAttributes: {clusterID: rook-ceph, pool: p}}
   claimRef: {namespace: shop, name: data, uid: old}
   persistentVolumeReclaimPolicy: Retain
   storageClassName: fast
@@ -52,10 +53,16 @@ spec:
 status: {phase: Released}`, name, names.RetentionLabel, names.DeletedPVCLabel, names.ExpiresAtAnnotation), pv); err != nil {
 		panic(err)
 	}
+	pv.Spec.CSI.VolumeHandle = "0001-0009-rook-ceph-0000000000000001-" + uuidFor(name)
 	for _, change := range changes {
 		change(pv)
 	}
 	return pv
+}
+
+// uuidFor returns the UUID of the keptVolume with a name.
+func uuidFor(name string) string {
+	return fmt.Sprintf("%08x-0000-0000-0000-000000000000", crc32.ChecksumIEEE([]byte(name)))
 }
 
 // bound is a change for keptVolume that makes the volume Bound.
@@ -177,15 +184,20 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	reserved := keptVolume("pv", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "" })
 
 	// These are changes for keptVolume. Two volumes with shared have the same image.
-	shared := func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeHandle = "csi-vol-" + uuid + "1" }
-	static := func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeAttributes["staticVolume"] = "true" }
+	shared := func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeHandle = "csi-vol-" + uuidFor("pv") }
+	static := func(pv *corev1.PersistentVolume) {
+		pv.Spec.CSI.VolumeAttributes["staticVolume"] = "true"
+		pv.Spec.CSI.VolumeHandle = "csi-vol-" + uuidFor(pv.Name)
+	}
 	foreign := func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeAttributes["clusterID"] = "theirs" }
 
 	undelete := func(to string) func(*plugin.Plugin) (plugin.Outcome, error) {
 		return func(p *plugin.Plugin) (plugin.Outcome, error) { return Undelete(t.Context(), p, shopData, to) }
 	}
 	purge := func(confirm string) func(*plugin.Plugin) (plugin.Outcome, error) {
-		return func(p *plugin.Plugin) (plugin.Outcome, error) { return Purge(t.Context(), p, shopData, confirm) }
+		return func(p *plugin.Plugin) (plugin.Outcome, error) {
+			return Purge(t.Context(), p, wholeName("pv"), confirm)
+		}
 	}
 	purgeAll := func(confirm string) func(*plugin.Plugin) (plugin.Outcome, error) {
 		return func(p *plugin.Plugin) (plugin.Outcome, error) { return PurgeAll(t.Context(), p, confirm) }
@@ -277,10 +289,16 @@ func TestRefusalsChangeNothing(t *testing.T) {
 			want:    "no volume is kept",
 		},
 		{
-			name:    "purge with two candidates",
-			objects: []client.Object{keptVolume("a"), keptVolume("b")},
+			name:    "purge of an image with two PersistentVolumes",
+			objects: []client.Object{keptVolume("pv"), keptVolume("b", shared)},
 			run:     purge("yes-really-delete"),
-			want:    "choose one with --volume",
+			want:    "2 volumes are stored as",
+		},
+		{
+			name:    "purge of all with another cluster's volume",
+			objects: []client.Object{keptVolume("pv", foreign)},
+			run:     purgeAll("yes-really-delete"),
+			want:    "leads to no CephCluster",
 		},
 		{
 			name:    "purge of an image that a static volume uses",
@@ -292,13 +310,13 @@ func TestRefusalsChangeNothing(t *testing.T) {
 			name:    "purge of all with an image that a static volume uses",
 			objects: []client.Object{keptVolume("pv", shared), keptVolume("static", shared, bound, volumes.Disown)},
 			run:     purgeAll("yes-really-delete"),
-			want:    "static uses the data of pv",
+			want:    "is used by PersistentVolume static",
 		},
 		{
 			name:    "purge of a volume that a PVC awaits",
 			objects: []client.Object{reserved, newPVC},
 			run:     purge("yes-really-delete"),
-			want:    "is about to bind",
+			want:    "is used by PVC shop/data",
 		},
 		{
 			name:    "purge of all while a class protects its volumes",
@@ -332,7 +350,7 @@ func TestPurge(t *testing.T) {
 		}
 	}
 
-	_, err := Purge(t.Context(), p, Deletion{PVC: shopData.PVC, Volume: "b"}, "yes-really-delete")
+	_, err := Purge(t.Context(), p, wholeName("b"), "yes-really-delete")
 	must(t, err)
 	checkPolicies("a=Retain b=Delete bound=Retain retained=Retain")
 
@@ -349,10 +367,12 @@ func TestPurge(t *testing.T) {
 }
 
 func TestPurgeAsksBeforeItReleasesADeletedPVC(t *testing.T) {
-	p, _ := newPlugin(t, protectedPVC())
-	must(t, p.Client.Delete(t.Context(), protectedPVC()))
-	if _, err := PurgeAll(t.Context(), p, ""); err == nil || !strings.Contains(err.Error(), "shop/live") {
-		t.Errorf("got %v, want a request to confirm shop/live", err)
+	s := siteWithTerminatingPVC(t)
+	var printed strings.Builder
+	s.p.Err = &printed
+	_, err := PurgeAll(t.Context(), s.p, "")
+	if err == nil || !strings.Contains(err.Error(), "confirm it with") || !strings.Contains(printed.String(), "shop/live") {
+		t.Errorf("got %v after %q, want a request to confirm shop/live", err, &printed)
 	}
 }
 

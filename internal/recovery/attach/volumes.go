@@ -190,11 +190,13 @@ func IsStatic(pv *corev1.PersistentVolume) bool {
 func uuidOf(volume provisioned.Volume) string { return provisioned.UUIDOf(volume.Name) }
 
 // volumesWithoutPV returns the found volumes that have no PersistentVolume. It leaves out those that the driver is provisioning
-// right now, whose requested name has the UID of an existing PVC.
+// right now, whose requested name has the UID of an existing PVC. A PVC that has lost its PersistentVolume is not provisioned again.
 func (p *volumePlanner) volumesWithoutPV() []provisioned.Volume {
 	requests := sets.New[string]()
 	for _, pvc := range p.pvcs {
-		requests.Insert("pvc-" + string(pvc.UID))
+		if pvc.Status.Phase != corev1.ClaimLost {
+			requests.Insert("pvc-" + string(pvc.UID))
+		}
 	}
 	return slices.DeleteFunc(slices.Clone(p.Found), func(volume provisioned.Volume) bool {
 		return p.pvByUUID[uuidOf(volume)] != nil || requests.Has(volume.Request)

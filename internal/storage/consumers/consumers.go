@@ -192,7 +192,7 @@ func (l List) Blockers() (blockers kit.Blockers) {
 			blockers.Add(consumer.Kind, names...)
 			names = nil
 			if consumer.Kind == deletedPVC {
-				blockers[len(blockers)-1] += " (kept for undelete: wait for the expiry, or run kubectl castellan -n NAMESPACE volume purge NAME)"
+				blockers[len(blockers)-1] += " (kept for undelete: wait for the expiry, or run kubectl castellan volume purge STORED_AS)"
 			}
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -43,28 +42,6 @@ func Temporary(pv *corev1.PersistentVolume) bool {
 	samePVC := uid != "" && pv.Spec.ClaimRef != nil && uid == string(pv.Spec.ClaimRef.UID)
 	retained := pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain
 	return isCeph && samePVC && retained && metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel)
-}
-
-// SharedWith returns the name of another volume in all that mounts the same image or subvolume as pv, or "". That is a static
-// volume, whose creator relies on pv's policy Retain to keep the data. pv must be a CSI volume.
-func SharedWith(pv *corev1.PersistentVolume, all []corev1.PersistentVolume) string {
-	const uuidLength = 36 // a UUID ends both the handle and the name in Ceph
-	handle := pv.Spec.CSI.VolumeHandle
-	if len(handle) < uuidLength {
-		return ""
-	}
-
-	uuid := handle[len(handle)-uuidLength:]
-	for i := range all {
-		csi := all[i].Spec.CSI
-		if csi == nil || all[i].Name == pv.Name {
-			continue
-		}
-		if strings.Contains(csi.VolumeHandle, uuid) || strings.Contains(csi.VolumeAttributes[RootPath], uuid) {
-			return all[i].Name
-		}
-	}
-	return ""
 }
 
 // Deleted reports whether the volume's PVC is gone. A volume whose claimRef has no UID is not Deleted, but Reserved.
@@ -108,6 +85,12 @@ func ClearDeletion(pv *corev1.PersistentVolume) {
 func Disown(pv *corev1.PersistentVolume) {
 	ClearDeletion(pv)
 	delete(pv.Labels, names.RetentionLabel)
+}
+
+// BeginRetention retains the volume of a PVC that is being deleted. With a retention time, that makes the volume Temporary.
+func BeginRetention(pv *corev1.PersistentVolume) {
+	metav1.SetMetaDataLabel(&pv.ObjectMeta, names.DeletedPVCLabel, string(pv.Spec.ClaimRef.UID))
+	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
 }
 
 // EndRetention gives a Temporary volume the policy Delete back. If its PVC is gone, the CSI driver then
