@@ -127,7 +127,7 @@ func checkFSID(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, giv
 	case id.FSID:
 		return nil
 	case "":
-		return fmt.Errorf("name the cluster by its fsid: kubectl castellan -n %s destroy-cluster %s", c.Namespace, advice.Name(id.FSID))
+		return fmt.Errorf("name the cluster by its fsid: `kubectl castellan -n %s destroy-cluster %s`", c.Namespace, advice.Name(id.FSID))
 	}
 	return fmt.Errorf("CephCluster %s/%s does not have the fsid %s: check the kubeconfig's context and -n", c.Namespace, c.Name, given)
 }
