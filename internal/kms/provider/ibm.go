@@ -72,13 +72,25 @@ func (k *ibm) call(ctx context.Context, method, path string, body []byte) ([]byt
 	}
 	defer func() { _ = resp.Body.Close() }()
 
+	reply, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
+	notThere := resp.StatusCode == http.StatusNotFound || resp.StatusCode == http.StatusGone
 	switch {
-	case path != "" && (resp.StatusCode == http.StatusNotFound || resp.StatusCode == http.StatusGone):
+	case path != "" && notThere && isIBMError(reply):
 		return nil, kms.ErrNotFound
 	case resp.StatusCode/100 != 2:
 		return nil, errors.New("HTTP " + resp.Status)
 	}
-	return io.ReadAll(io.LimitReader(resp.Body, 1<<20))
+	return reply, err
+}
+
+// isIBMError reports whether a body is an error of Key Protect itself, and not that of a proxy or another server.
+func isIBMError(body []byte) bool {
+	var reply struct {
+		Resources [1]struct {
+			Message string `json:"errorMsg"`
+		} `json:"resources"`
+	}
+	return json.Unmarshal(body, &reply) == nil && reply.Resources[0].Message != ""
 }
 
 func (k *ibm) find(ctx context.Context, alias string) (ibmKey, error) {

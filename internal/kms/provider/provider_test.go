@@ -309,8 +309,10 @@ func TestFakeIBM(t *testing.T) {
 			}
 			payloads[k.Aliases[0]] = k.Payload
 			return 201, "{}"
+		case r.URL.Host == "proxy":
+			return 404, `{"message":"no route"}`
 		case payloads[name] == "":
-			return 404, "{}"
+			return 404, `{"resources":[{"errorMsg":"Not Found"}]}`
 		}
 		return 200, fmt.Sprintf(`{"resources":[{"id":"id-%s","state":1,"payload":%q}]}`, name, payloads[name])
 	})}
@@ -318,6 +320,11 @@ func TestFakeIBM(t *testing.T) {
 	if key := checkStoreContract(t, must(dialIBM(t.Context(), config, client))); payloads["kept"] != key || len(payloads) != 2 {
 		t.Errorf("the instance holds %v, want two keys, with the kept key under its plain name", payloads)
 	}
+
+	// Another server's 404 says nothing about the key.
+	config.Details["IBM_KP_BASE_URL"] = "https://proxy"
+	_, _, proxyErr := must(dialIBM(t.Context(), config, client)).Get(t.Context(), kms.Ref{Name: "kept"})
+	wantError(t, proxyErr, "HTTP")
 
 	// A wrong instance fails the request, and a wrong API key fails the login.
 	config.Details["IBM_KP_SERVICE_INSTANCE_ID"] = "other"

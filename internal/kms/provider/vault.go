@@ -151,9 +151,14 @@ func (v *vault) path(name string) string {
 }
 
 func (v *vault) Get(ctx context.Context, ref kms.Ref) (key, id string, err error) {
-	secret, err := v.client.Logical().ReadWithContext(ctx, v.path(ref.Name))
+	// The library's own Read returns neither a secret nor an error for any 404, also for that of a proxy or a moved engine.
+	reply, readErr := v.client.Logical().ReadRawWithContext(ctx, v.path(ref.Name))
+	secret, err := v.client.Logical().ParseRawResponseAndCloseBody(reply, readErr)
+	if isMissingSecret(readErr) {
+		return "", "", kms.ErrNotFound
+	}
 	if err != nil || secret == nil {
-		return "", "", cmp.Or(vaultError(err), kms.ErrNotFound)
+		return "", "", cmp.Or(vaultError(readErr), err, errors.New("the reply is empty"))
 	}
 
 	data := secret.Data
@@ -165,6 +170,13 @@ func (v *vault) Get(ctx context.Context, ref kms.Ref) (key, id string, err error
 		return "", "", errors.New("the secret has no field of its own name: its latest version is deleted, or VAULT_BACKEND is wrong")
 	}
 	return key, "", nil
+}
+
+// isMissingSecret reports whether an error is Vault's own answer for a missing secret: 404 with an empty list of errors.
+// The list is nil if the body has none.
+func isMissingSecret(err error) bool {
+	response, ok := errors.AsType[*api.ResponseError](err)
+	return ok && response.StatusCode == http.StatusNotFound && response.Errors != nil && len(response.Errors) == 0
 }
 
 func (v *vault) Put(ctx context.Context, name, key string) error {
