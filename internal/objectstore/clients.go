@@ -81,10 +81,19 @@ func (c checked) Do(req *http.Request) (*http.Response, error) {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<16)) // if the body cannot be read, the Error has only the status
 	var reply struct {
 		Code, Message string
+		BucketName    string
 		Error         struct{ Code, Message string } // as SNS nests them
 	}
 	if json.Unmarshal(body, &reply) != nil {
 		_ = xml.Unmarshal(body, &reply)
+	}
+
+	// A gateway that mistakes the Admin Ops path for an S3 request answers NoSuchBucket or NoSuchKey about a bucket that
+	// nobody has asked for. That code is dropped, because callers would take it for the absence of their own subject.
+	isAdminOps := strings.HasPrefix(req.URL.Path, "/admin/")
+	aboutOtherBucket := reply.BucketName != "" && reply.BucketName != req.URL.Query().Get("bucket")
+	if isAdminOps && aboutOtherBucket && resp.StatusCode == http.StatusNotFound {
+		return nil, &Error{Status: resp.StatusCode, Message: "it does not serve the Admin Ops API at this address; check rgw_enable_apis and its DNS names"}
 	}
 	return nil, &Error{Status: resp.StatusCode, Code: cmp.Or(reply.Code, reply.Error.Code), Message: cmp.Or(reply.Message, reply.Error.Message)}
 }
@@ -185,8 +194,7 @@ func (s *Store) User(ctx context.Context, id string) (*admin.User, error) {
 	return &u, nil
 }
 
-// Bucket reads a bucket, or returns nil if there is none. A gateway that mistakes the Admin Ops path for an S3 request also
-// answers NoSuchBucket. Read a user too before you rely on nil, because that request then fails.
+// Bucket reads a bucket, or returns nil if there is none.
 func (s *Store) Bucket(ctx context.Context, name string) (*admin.Bucket, error) {
 	if name == "" {
 		return nil, errors.New("reading a bucket: no name") // the gateway would list all buckets

@@ -151,3 +151,26 @@ func TestRequestSignsThePathAsItIsSent(t *testing.T) {
 		}
 	}
 }
+
+// Only the Admin Ops API's own answer means that a bucket does not exist.
+func TestOnlyTheGatewaysOwnAnswerMeansThatABucketIsGone(t *testing.T) {
+	for name, c := range map[string]struct {
+		body string
+		gone bool
+	}{
+		"control: no such bucket":            {body: `{"Code":"NoSuchBucket"}`, gone: true},
+		"the path is taken for a bucket":     {body: `<Error><Code>NoSuchBucket</Code><BucketName>admin</BucketName></Error>`},
+		"the hostname is taken for a bucket": {body: `{"Code":"NoSuchBucket","BucketName":"s3.example.com"}`},
+		"a proxy has no route":               {body: "404 page not found"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusNotFound)
+			_, _ = w.Write([]byte(c.body))
+		}))
+		_, err := connect(t, &Opener{}, "s", Connection{URL: server.URL}).Bucket(t.Context(), "photos")
+		server.Close()
+		if (err == nil) != c.gone {
+			t.Errorf("%s: the error is %v, want the bucket to count as gone: %t", name, err, c.gone)
+		}
+	}
+}
