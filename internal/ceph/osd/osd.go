@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
 )
 
 // catchUpTimeout is short because the OSD fetches the map even if nobody waits for its reply.
@@ -150,7 +151,7 @@ func (c Client) OkToStop(ctx context.Context, max int, ids ...int) (StopAnswer, 
 
 // SafeToDestroy checks which of the OSDs can be destroyed without losing durability. Ceph exits 0
 // whatever the answer is, except for EAGAIN while a PG has not been reported yet. An id that does
-// not exist counts as safe: check that it exists first.
+// not exist counts as safe: check that it exists first. So do OSDs that only stale PGs clear: see Safety.
 func (c Client) SafeToDestroy(ctx context.Context, ids ...int) (SafeAnswer, error) {
 	return ceph.MgrJSON[SafeAnswer](ctx, c.c, ceph.Query("osd safe-to-destroy", "ids", ceph.IDStrings(ids)))
 }
@@ -173,7 +174,8 @@ type Safety struct {
 }
 
 // Safety reads the OSD map and then calls SafeToDestroy, as the final check before an OSD is
-// destroyed. EAGAIN is reported as not safe rather than as an error.
+// destroyed. EAGAIN is reported as not safe rather than as an error. No OSD is safe while a PG is
+// stale, just as Ceph itself calls none safe while a PG is unknown.
 func (c Client) Safety(ctx context.Context, id int) (Safety, error) {
 	osdMap, err := c.Dump(ctx)
 	if err != nil {
@@ -185,6 +187,9 @@ func (c Client) Safety(ctx context.Context, id int) (Safety, error) {
 	}
 
 	safety := Safety{Exists: true, Destroyed: entry.Destroyed(), Up: bool(entry.Up)}
+
+	// The PGs are read first, because a PG that is reported again between the two reads would hide that Ceph's answer is stale.
+	stat, statErr := pg.New(c.c).Stat(ctx)
 	answer, err := c.SafeToDestroy(ctx, id)
 	refusal, isRefusal := errors.AsType[*ceph.Error](err)
 	switch {
@@ -193,6 +198,11 @@ func (c Client) Safety(ctx context.Context, id int) (Safety, error) {
 		safety.Unreported = true
 	case err != nil:
 		return Safety{}, err
+	case answer.IsSafe(id) && statErr != nil:
+		return Safety{}, statErr
+	case answer.IsSafe(id) && stat.WhyStale() != "":
+		safety.Why = stat.WhyStale()
+		safety.Unreported = true
 	case answer.IsSafe(id):
 		safety.Safe = true
 	case slices.Contains(answer.Active, id):

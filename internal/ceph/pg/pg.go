@@ -134,6 +134,15 @@ func (s Stat) Except(good func(state string) bool) string {
 	return strings.Join(slices.Compact(bad), ", ")
 }
 
+// WhyStale returns why the statistics prove nothing about where data is, or "". A PG is stale if all of its OSDs are down.
+// The mgr then keeps its last state, and counts a stale PG that was clean as clean.
+func (s Stat) WhyStale() string {
+	if !slices.ContainsFunc(s.ByState, func(count Count) bool { return HasState(count.Name, "stale") }) {
+		return ""
+	}
+	return "some PGs are stale, so Ceph does not know where their data is; start the OSDs that are down, or see kubectl castellan health"
+}
+
 // LacksData reports whether objects are unfound, or PGs wait for an OSD that may have their latest writes.
 func (s Stat) LacksData() bool {
 	flags := []string{"down", "incomplete", "recovery_unfound", "backfill_unfound"}

@@ -729,3 +729,46 @@ func BenchmarkLargeCluster(b *testing.B) {
 		}
 	}
 }
+
+// Ceph's safe-to-destroy counts a stale PG that was clean as clean.
+func TestStalePGsMakeNoOSDSafe(t *testing.T) {
+	c := Healthy(t, 4, 1)
+	withData(t, c)
+	if !drain(t, c, 1) {
+		t.Fatal("never drained")
+	}
+	c.Settle()
+
+	stale := `{"pg_ready":true,"pg_summary":{"num_pgs":1,"num_pg_by_state":[{"name":"stale+active+clean","num":1}]}}`
+	c.Inject(Fault{Prefix: "pg stat", Answer: []byte(stale), Times: 1})
+	if got, err := osd.New(c).Safety(t.Context(), 1); err != nil || got.Safe || !strings.Contains(got.Why, "stale") {
+		t.Errorf("with a stale PG: Safety = %+v, %v, want it unsafe for that reason", got, err)
+	}
+	c.Inject(Fault{Prefix: "pg stat", ReplyLost: true, Times: 1})
+	if got, err := osd.New(c).Safety(t.Context(), 1); err == nil || got.Safe {
+		t.Errorf("without the PGs: Safety = %+v, %v, want an error", got, err)
+	}
+}
+
+// The OSDs stop one by one while nobody reads the PGs. A PG that is left with one OSD is no longer clean.
+func TestStalePGKeepsTheStateOfItsLastActingSet(t *testing.T) {
+	c := Healthy(t, 3, 1)
+	withData(t, c)
+	c.Settle()
+	if _, err := pg.New(c).Dump(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for id := range 3 {
+		c.StopOSD(id)
+	}
+
+	pgs, err := pg.New(c).Dump(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range pgs {
+		if !p.Has("stale") || p.Has("clean") != (len(p.Acting) == 3) {
+			t.Fatalf("PG %s is %s on %v, want it stale, and clean only with three OSDs", p.ID, p.State, p.Acting)
+		}
+	}
+}

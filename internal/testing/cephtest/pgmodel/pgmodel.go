@@ -82,7 +82,7 @@ type pg struct {
 	have    map[int]bool
 	stale   []int          // OSDs whose copies have missed writes, but still take up space
 	moving  map[int]string // target to backfilling, backfill_wait or _toofull
-	last    string
+	last    string         // the state that was reported together with served
 }
 
 // Model holds all PGs. The zero value is not usable; see New.
@@ -103,6 +103,14 @@ func New() *Model {
 // Sync updates the model's OSDs and pools. Copies on lost disks are dropped; copies on down OSDs
 // become stale if writes can continue without them. Affected PGs peer until the next Step.
 func (m *Model) Sync(osds map[int]OSD, pools []Pool) {
+	// An OSD reports a PG's state together with its acting set. The mgr keeps both if this change leaves the PG without an OSD.
+	for _, p := range m.pgs {
+		if len(p.acting) > 0 {
+			p.last = m.state(p, m.pools[p.pool])
+			p.served = p.acting
+		}
+	}
+
 	old := m.osds
 	m.osds, m.report = osds, nil
 	m.syncPools(pools)
@@ -119,9 +127,6 @@ func (m *Model) Sync(osds map[int]OSD, pools []Pool) {
 		p.up = up
 		acting := m.chooseActing(p, pool)
 		touched = touched || !slices.Equal(acting, p.acting)
-		if len(p.acting) > 0 {
-			p.served = p.acting
-		}
 		p.acting = acting
 		if touched && p.created {
 			p.peering = true
@@ -411,27 +416,22 @@ func (m *Model) state(p *pg, pool Pool) string {
 	case !p.created:
 		return "unknown"
 	case len(p.acting) == 0:
-		if p.last == "" || strings.HasPrefix(p.last, "stale+") {
-			return p.last
-		}
-		p.last = "stale+" + p.last
-		return p.last
+		return "stale+" + cmp.Or(p.last, "unknown")
 	case p.peering:
-		p.last = "peering"
-		return p.last
+		return "peering"
 	case len(m.live(p)) < pool.DataShards:
-		p.last = "down"
-		return p.last
+		return "down"
 	case p.fromLog && len(p.acting) >= pool.MinSize:
-		if p.last = "active+recovering+degraded"; len(m.live(p)) == 0 {
-			p.last = "active+recovery_unfound+degraded"
+		state := "active+recovering+degraded"
+		if len(m.live(p)) == 0 {
+			state = "active+recovery_unfound+degraded"
 		} else if slices.Contains(values(p.moving), "backfill_toofull") {
-			p.last = "active+recovery_toofull+degraded"
+			state = "active+recovery_toofull+degraded"
 		}
 		if len(p.acting) < pool.Size {
-			p.last = strings.Replace(p.last, "degraded", "undersized+degraded", 1)
+			state = strings.Replace(state, "degraded", "undersized+degraded", 1)
 		}
-		return p.last
+		return state
 	}
 	n := len(p.acting)
 	remapped := !slices.Equal(p.acting, p.up)
@@ -460,8 +460,7 @@ func (m *Model) state(p *pg, pool Pool) string {
 	if n < pool.MinSize {
 		w = append(w, "peered")
 	}
-	p.last = strings.Join(w, "+")
-	return p.last
+	return strings.Join(w, "+")
 }
 
 func values(m map[int]string) []string {

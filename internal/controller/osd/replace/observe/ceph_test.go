@@ -3,6 +3,7 @@ package observe
 import (
 	"context"
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/access"
@@ -78,5 +79,26 @@ func TestTheWeightDoesNotWaitForTheFirstReport(t *testing.T) {
 				t.Errorf("DesiredWeight = %v with the problem %q, want %v and a problem: %t", s.DesiredWeight, s.WeightProblem, c.wantWeight, c.wantWait)
 			}
 		})
+	}
+}
+
+func TestNoDrainBeginsWhilePGsAreStale(t *testing.T) {
+	for name, stopped := range map[string]int{"control": 1, "no OSD is up": 4} {
+		fakeCeph := cephtest.Healthy(t, 4, 1)
+		fakeCeph.AddRBDPools("rbd")
+		fakeCeph.Settle()
+		for id := range stopped {
+			fakeCeph.StopOSD(id)
+		}
+		osdMap, err := cephosd.New(fakeCeph).Dump(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		s := facts{Exists: true, In: true, Saved: &plan.SavedState{}}
+		s.readDrain(t.Context(), &view.View{Cluster: access.Cluster{Ceph: fakeCeph}, OSDMap: osdMap})
+		if wantWait := stopped == 4; strings.Contains(s.QueueReason, "stale") != wantWait {
+			t.Errorf("%s: QueueReason = %q, want it to name stale PGs: %t", name, s.QueueReason, wantWait)
+		}
 	}
 }
