@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -17,25 +18,25 @@ func pluginCmd() *cobra.Command {
 		RunE: func(*cobra.Command, []string) error { return remote.Relay(remote.Socket, os.Stdin, os.Stdout) },
 	}
 
-	// run runs one of Ceph's tools for the cluster in NAMESPACE.
-	run := &cobra.Command{
-		Use: "run NAMESPACE PROGRAM [ARG...]", Args: cobra.MinimumNArgs(2), DisableFlagParsing: true,
+	// tool runs one of Ceph's tools for the cluster in NAMESPACE.
+	tool := &cobra.Command{
+		Use: "tool NAMESPACE PROGRAM [ARG...]", Args: cobra.MinimumNArgs(2), DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			login, err := operator.Login(cmd.Context(), ownVersion(), args[0])
 			if err != nil {
 				return err
 			}
-
-			// The tool's exit code becomes this process's, so that it reaches the user's shell.
-			code, err := remote.RunTool(cmd.Context(), login, args[1:], os.Stdin, os.Stdout, os.Stderr)
-			if code != 0 {
-				os.Exit(code)
-			}
-			return err
+			return remote.RunTool(cmd.Context(), login, args[1:], os.Stdin, os.Stdout, os.Stderr)
 		},
 	}
 
-	cmd := &cobra.Command{Use: "plugin", Hidden: true}
-	cmd.AddCommand(connect, run)
+	// Without RunE, an unknown subcommand would print the help and succeed, and a plugin would take that for a tool's output.
+	cmd := &cobra.Command{
+		Use: "plugin", Hidden: true, DisableFlagParsing: true,
+		RunE: func(*cobra.Command, []string) error {
+			return fmt.Errorf("the plugin does not match the operator: install kubectl-castellan %s", ownVersion())
+		},
+	}
+	cmd.AddCommand(connect, tool)
 	return cmd
 }

@@ -34,9 +34,12 @@ const defaultNamespace = "rook-ceph"
 type Streams struct {
 	In       io.Reader
 	Out, Err io.Writer
+	// Framed says that the command is remote.RunTool, which marks the ends of its streams. Exec adds and removes the framing.
+	Framed bool
 }
 
-// Exec runs a command in a container. A non-zero exit code is an ExitCode.
+// Exec runs a command in a container. A non-zero exit code is an ExitCode. It also fails if the connection is lost, or
+// if the output cannot be written.
 type Exec func(ctx context.Context, pod *corev1.Pod, container string, command []string, s Streams) error
 
 // ExitCode is a non-zero exit code. A command that returns it unwrapped has already said why, and ends
@@ -191,7 +194,7 @@ func (p *Plugin) Connect(ctx context.Context, namespace string) (*remote.Client,
 
 	c, err := remote.Connect(connecting, func(in io.Reader, out io.Writer) error {
 		var stderr bytes.Buffer
-		return withStderr(p.Exec(ctx, pod, OperatorName, []string{"castellan", "plugin", "connect"}, Streams{in, out, &stderr}), &stderr)
+		return withStderr(p.Exec(ctx, pod, OperatorName, []string{"castellan", "plugin", "connect"}, Streams{In: in, Out: out, Err: &stderr}), &stderr)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("connecting to the operator: %w", err)
@@ -216,11 +219,8 @@ func (p *Plugin) Tool(ctx context.Context, namespace string, command []string, s
 		return err
 	}
 
-	// The input is framed, so that the tool in the pod can tell the end of its input from a lost connection.
-	in := remote.Framed(s.In)
-	defer func() { _ = in.Close() }()
-	s.In = in
-	return p.Exec(ctx, pod, OperatorName, append([]string{"castellan", "plugin", "run", namespace}, command...), s)
+	s.Framed = true
+	return p.Exec(ctx, pod, OperatorName, append([]string{"castellan", "plugin", "tool", namespace}, command...), s)
 }
 
 // ToolOutput is Tool for a command whose output is parsed. An error wraps the ExitCode, if there is
@@ -268,7 +268,7 @@ func withStderr(err error, stderr *bytes.Buffer) error {
 // Run is Exec in a pod's first container. An error ends with the last line of standard error.
 func (p *Plugin) Run(ctx context.Context, pod *corev1.Pod, in io.Reader, out io.Writer, command ...string) error {
 	var stderr bytes.Buffer
-	return withStderr(p.Exec(ctx, pod, pod.Spec.Containers[0].Name, command, Streams{in, out, &stderr}), &stderr)
+	return withStderr(p.Exec(ctx, pod, pod.Spec.Containers[0].Name, command, Streams{In: in, Out: out, Err: &stderr}), &stderr)
 }
 
 // ToolNotFound reports whether ToolOutput failed with ENOENT. It goes by the message, because rados exits with 1 for every error.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http/httputil"
 	"strings"
 	"testing"
 	"time"
@@ -95,7 +94,7 @@ func newZoneSite(t *testing.T, name string) *zoneSite {
 	return s
 }
 
-// exec plays the operator's pod: it runs "castellan plugin run NAMESPACE PROGRAM ARGS..." against the fake Ceph.
+// exec plays the operator's pod: it runs "castellan plugin tool NAMESPACE PROGRAM ARGS..." against the fake Ceph.
 func (s *zoneSite) exec(ctx context.Context, _ *corev1.Pod, _ string, command []string, streams plugin.Streams) error {
 	call := tool.Call{Program: command[4], Args: command[5:]}
 	if strings.Contains(call.String(), "canary") || strings.Contains(call.String(), tool.InputPath) {
@@ -107,7 +106,7 @@ func (s *zoneSite) exec(ctx context.Context, _ *corev1.Pod, _ string, command []
 		return errors.New("connection lost")
 	}
 
-	call.Input = ceph.NewSecret(string(must(io.ReadAll(httputil.NewChunkedReader(streams.In)))))
+	call.Input = ceph.NewSecret(string(must(io.ReadAll(streams.In))))
 	out, err := s.ceph.Run(ctx, call)
 	must(streams.Out.Write(out.Stdout))
 	if err != nil {

@@ -24,7 +24,7 @@ func Logs(ctx context.Context, p *plugin.Plugin, target plugin.Target, opt corev
 	defer func() { _ = log.Close() }()
 
 	_, err = io.Copy(out, log)
-	if ctx.Err() != nil {
+	if opt.Follow && ctx.Err() != nil {
 		return nil // Ctrl-C is how --follow ends
 	}
 	return err

@@ -2,7 +2,7 @@
 // connection. Everything travels through the pod's exec subresource, so the API server authenticates,
 // authorizes and logs each connection, and the operator opens no port for it.
 //
-// "castellan plugin connect" relays JSON-RPC to the operator's Socket. "castellan plugin run" runs
+// "castellan plugin connect" relays JSON-RPC to the operator's Socket. "castellan plugin tool" runs
 // one of Ceph's Tools.
 package remote
 

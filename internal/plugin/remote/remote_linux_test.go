@@ -70,7 +70,7 @@ func TestRunTool(t *testing.T) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 
 	const killed = 128 + int(syscall.SIGKILL)
-	binary := strings.Repeat("0\r\n\x00\xff", 50000) // "0\r\n" is also the mark that ends Framed input
+	binary := strings.Repeat("0\r\n\x00\xff", 50000) // "0\r\n" is also the mark that ends a framed stream
 
 	for name, c := range map[string]struct {
 		in       io.Reader
@@ -87,15 +87,34 @@ func TestRunTool(t *testing.T) {
 		"truncated input": {in: io.MultiReader(strings.NewReader(binary), iotest.ErrReader(errors.New("lost"))), script: "exec wc -c", wantCode: killed},
 	} {
 		var out strings.Builder
-		in := Framed(c.in)
-		code, err := RunTool(t.Context(), Login{Key: ceph.NewSecret("sesame")}, []string{"rados", "-c", c.script}, in, &out, nil)
-		err = errors.Join(err, in.Close())
+		code, err := CallTool(c.in, &out, func(in io.Reader, out io.Writer) error {
+			return RunTool(t.Context(), Login{Key: ceph.NewSecret("sesame")}, []string{"rados", "-c", c.script}, in, out, nil)
+		})
 		if err != nil || code != c.wantCode || out.String() != c.wantOut {
 			t.Errorf("%s: exit code %d, output %.40q and error %v; want %d, %.40q and none", name, code, &out, err, c.wantCode, c.wantOut)
 		}
 	}
 
-	if _, err := RunTool(t.Context(), Login{}, []string{"sh"}, nil, nil, nil); err == nil {
+	if err := RunTool(t.Context(), Login{}, []string{"sh"}, nil, nil, nil); err == nil {
 		t.Error("sh was run, want an error because it is not one of Tools")
+	}
+}
+
+// The connection reports success in each case, as the API server does when it loses the kubelet.
+func TestOutputThatEndsAnywhereEarlyIsAnError(t *testing.T) {
+	const complete = "5\r\nimage\r\n0\r\n17;"
+	for length := range len(complete) + 1 {
+		var out strings.Builder
+		code, err := CallTool(nil, &out, func(_ io.Reader, out io.Writer) error {
+			_, _ = io.WriteString(out, complete[:length])
+			return nil
+		})
+
+		if length < len(complete) && err == nil {
+			t.Errorf("after %q the exit code is %d, want an error", complete[:length], code)
+		}
+		if length == len(complete) && (err != nil || code != 17 || out.String() != "image") {
+			t.Errorf("exit code %d, output %q and error %v; want 17, image and none", code, &out, err)
+		}
 	}
 }

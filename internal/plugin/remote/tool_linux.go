@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http/httputil"
 	"os"
 	"os/exec"
 	"slices"
@@ -24,11 +25,12 @@ type Login struct {
 	Options             map[string]string
 }
 
-// RunTool runs one of Tools and returns its exit code, or 128 plus the signal that ended it. in must come from Framed.
-// If in ends, the connection is lost, and the tool is killed. The configuration and the key are anonymous files in memory.
-func RunTool(ctx context.Context, login Login, command []string, in io.Reader, out, errs io.Writer) (int, error) {
+// RunTool is the pod's end of CallTool. It runs one of Tools, and sends its output and its exit code, which is 128 plus the
+// signal if one has ended it. If in ends earlier, the connection is lost, and the tool is killed. The configuration and the
+// key are anonymous files in memory.
+func RunTool(ctx context.Context, login Login, command []string, in io.Reader, out, errs io.Writer) error {
 	if len(command) == 0 || !slices.Contains(Tools(), command[0]) {
-		return 0, fmt.Errorf("the program must be one of %s", strings.Join(Tools(), ", "))
+		return fmt.Errorf("the program must be one of %s", strings.Join(Tools(), ", "))
 	}
 
 	// The tool reads this as descriptor 3, and the keyring as descriptor 4. Without the timeout it would wait five minutes for a quorum.
@@ -41,7 +43,8 @@ func RunTool(ctx context.Context, login Login, command []string, in io.Reader, o
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // one of Tools, for a caller who may exec into this pod
-	cmd.Stdout = out
+	chunks := httputil.NewChunkedWriter(out)
+	cmd.Stdout = chunks
 	cmd.Stderr = errs
 	cmd.Env = append(os.Environ(), "CEPH_CONF=/proc/self/fd/3", "CEPH_ARGS=--name "+login.User)
 
@@ -49,32 +52,37 @@ func RunTool(ctx context.Context, login Login, command []string, in io.Reader, o
 	for _, content := range []string{conf.String(), cephconf.Keyring(login.User, login.Key.Reveal())} {
 		fd, err := unix.MemfdCreate("ceph", unix.MFD_CLOEXEC)
 		if err != nil {
-			return 0, fmt.Errorf("creating a file in memory: %w", err)
+			return fmt.Errorf("creating a file in memory: %w", err)
 		}
 		f := os.NewFile(uintptr(fd), "ceph")
 		defer func() { _ = f.Close() }()
 		if _, err := f.WriteString(content); err != nil {
-			return 0, err
+			return err
 		}
 		cmd.ExtraFiles = append(cmd.ExtraFiles, f)
 	}
 
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
-		return 0, err
+		return err
 	}
 	go func() {
-		unframe(in, stdin)
+		unframeInput(in, stdin)
 		cancel()
 	}()
 
 	err = cmd.Run()
-	exit, ok := errors.AsType[*exec.ExitError](err)
-	if !ok {
-		return 0, err
+	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
+		return err
 	}
-	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return 128 + int(status.Signal()), nil
+	code := cmd.ProcessState.ExitCode()
+	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		code = 128 + int(status.Signal())
 	}
-	return exit.ExitCode(), nil
+
+	// A failed write needs no handling here: the plugin then gets no exit code, and reports that.
+	_ = chunks.Close()
+	_, _ = fmt.Fprintf(out, "%d;", code)
+	<-ctx.Done()
+	return nil
 }
