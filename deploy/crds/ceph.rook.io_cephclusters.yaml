@@ -1441,9 +1441,8 @@ spec:
                   timeout:
                     description: |-
                       Timeout is how long a node must be unreachable for Kubernetes before it is fenced, for example 2m. Ceph must not
-                      hear from the node either. Zero is refused. Without a timeout, nodes are fenced only on request. With one, a node
-                      that someone else taints out-of-service is fenced at once. A deleted Node with volumes is fenced once Ceph no
-                      longer hears from it, or after five minutes.
+                      hear from the node either. Zero is refused. Without a timeout, a node is fenced only on request, or when Kubernetes
+                      releases a volume that the node has not unmounted.
                     pattern: ^[1-9][0-9]{0,4}[hms]([0-9]{1,4}[ms]){0,2}$
                     type: string
                 type: object

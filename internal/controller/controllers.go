@@ -110,7 +110,7 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&disruption.Controller{Reader: r}, disruption.Options()),
 		kit.Define(&shutdown.Controller{Reader: r}, shutdown.Options()),
 		kit.Define(&shutdown.Maintenance{Reader: r}, shutdown.MaintenanceOptions()),
-		kit.Define(&fencing.Recorder{Reader: r, MayTaint: d.TaintsNodes}, fencing.RecorderOptions()),
+		kit.Define(&fencing.Recorder{Reader: r}, fencing.RecorderOptions()),
 		kit.Define(&fencing.Controller{Reader: r, MayTaint: d.TaintsNodes}, fencing.Options()),
 		kit.Define(&osdsettings.Controller{Reader: r}, osdsettings.Options()),
 		kit.Define(&diskhealth.Controller{Reader: r}, diskhealth.Options()),

@@ -5,9 +5,8 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // NodeFencingSpec fences a lost node automatically, so that its volumes can move. Rook does not have it.
 type NodeFencingSpec struct {
 	// Timeout is how long a node must be unreachable for Kubernetes before it is fenced, for example 2m. Ceph must not
-	// hear from the node either. Zero is refused. Without a timeout, nodes are fenced only on request. With one, a node
-	// that someone else taints out-of-service is fenced at once. A deleted Node with volumes is fenced once Ceph no
-	// longer hears from it, or after five minutes.
+	// hear from the node either. Zero is refused. Without a timeout, a node is fenced only on request, or when Kubernetes
+	// releases a volume that the node has not unmounted.
 	//
 	// +optional
 	// +kubebuilder:validation:Type=string

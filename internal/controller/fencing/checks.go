@@ -34,6 +34,8 @@ const (
 	// unmountTime is how long the machine of a deleted Node may take to unmount. Kubernetes moves its volumes after six
 	// minutes at the earliest.
 	unmountTime = 5 * time.Minute
+	// reportTime is how long a kubelet may list a volume that it has unmounted. It reports every ten seconds.
+	reportTime = time.Minute
 )
 
 // explanation is what happens next with a node, or what prevents it.
@@ -76,6 +78,8 @@ func checksAfterLookup(why cause) []check {
 		return []check{clientsAreDisconnected, clientsAreKnown}
 	case causeDeleted:
 		return []check{hadTimeToUnmount}
+	case causeReleased:
+		return []check{isNotUnmounting}
 	}
 	return nil
 }
@@ -244,6 +248,26 @@ func hadTimeToUnmount(observed Observed, cl *cephv1.CephCluster, suspect *suspec
 	due := observed.deletedAt(suspect.Name).Add(unmountTime)
 	message := fmt.Sprintf("its Node is deleted, but %s; it is fenced at %s unless it has unmounted", signOfLife, due.UTC().Format(time.RFC3339))
 	return &explanation{"StillConnected", message, "restart its kubelet to register it again, or " + fenceHint(cl, suspect.Name)}
+}
+
+// isNotUnmounting spares a Ready node. Under the taint, Kubernetes detaches a volume as soon as its pod has ended, and a fence
+// would discard what the unmount has not written yet. A mount that Ceph does not hear from cannot finish its unmount, however:
+// it would write when its network returns.
+func isNotUnmounting(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+	if !isReady(observed.Nodes[suspect.Name]) || observed.isFencedByDriver(suspect) {
+		return nil
+	}
+
+	// A finished unmount looks like a silent mount until the kubelet reports it.
+	reportIsDue := slices.ContainsFunc(cl.Status.LostNodes, func(entry cephv1.LostNode) bool {
+		return entry.Name == suspect.Name && observed.Now.Sub(entry.Since.Time) >= reportTime
+	})
+	if reportIsDue && suspect.Writers.Live == "" {
+		return nil
+	}
+
+	message := "it is tainted out-of-service, and has not yet unmounted the detached volume " + kit.Few(sortedUnion(suspect.Detached))
+	return &explanation{"Unmounting", message, "if this lasts for more than a few minutes, reboot it"}
 }
 
 // mayStillUnmount reports whether a Node was deleted so recently that its kubelet may still be unmounting.

@@ -1,8 +1,10 @@
 // Package fencing moves the volumes of a lost node without corrupting them.
 //
-// It follows one rule: a volume is released only when Ceph shows no writer of it on that node outside the blocklist.
-// To release is to set the taint node.kubernetes.io/out-of-service, on which Kubernetes deletes the node's pods and
-// detaches its volumes. Mons and OSDs tolerate the taint, because a fence concerns only clients.
+// It follows one rule: a volume has one writer. The operator releases a volume only when Ceph shows no writer of it on
+// that node outside the blocklist. To release is to set the taint node.kubernetes.io/out-of-service, on which Kubernetes
+// deletes the node's pods and detaches its volumes. Mons and OSDs tolerate the taint, because a fence concerns only clients.
+// If someone else releases a volume that is still mounted (isReleased), the operator blocklists the node at once, which
+// needs no setting and no permission on Nodes.
 //
 // A node's addresses as Ceph sees them are not those in its Node: a storage network, a pod bridge or a tunnel
 // can each give it another. Ceph forgets which volume a dead client had, so Recorder notes each node's addresses
@@ -11,8 +13,8 @@
 //	look up the writers -> save the fence -> blocklist -> look up again -> confirm -> fail over mgr and MDSs -> taint
 //
 // It lifts the fence in the order entries, taint, record, once the machine has rebooted or on request. If another
-// machine inherits an address, or the user has declared the machine gone (gone.go), entries for the old clients
-// replace those for the addresses.
+// machine inherits an address, the user has declared the machine gone (gone.go), or the node is back in service and has
+// unmounted its old volumes, entries for the old clients replace those for the addresses.
 //
 // Terms used in this package:
 //   - A node is lost if its kubelet is unreachable. A node that is merely NotReady is not lost.

@@ -125,7 +125,8 @@ var connectStranger = change("connect a stranger", func(w *world) {
 
 // Without a fence, the model must report two writers. Otherwise the other tests could not fail.
 func TestTaintWithoutFenceGivesTwoWriters(t *testing.T) {
-	_, err := kittest.Play(t, scenario(nil, cutOff("a"), taintByHand("a")), 0, kittest.Before)
+	refuseEntries := change("refuse entries", func(w *world) { w.Ceph.Inject(cephtest.Fault{Prefix: "osd blocklist", Errno: syscall.EIO}) })
+	_, err := kittest.Play(t, scenario(nil, cutOff("a"), together(refuseEntries, taintByHand("a"))), 0, kittest.Before)
 	if err == nil || !strings.Contains(err.Error(), "unfenced writers [a b]") {
 		t.Errorf("error = %v, want two writers", err)
 	}
@@ -372,11 +373,6 @@ func TestBlocklistedNodeIsNamed(t *testing.T) {
 			cutOff("a"), taintByHand("a"), expectMoved(),
 			reboot("a"), editNode("a", func(node *corev1.Node) { node.Spec.Taints = nil }), expectNoFence("b"))
 	})
-}
-
-func TestReleaseWithoutFenceIsReported(t *testing.T) {
-	play(t, nil, cutOff("a"), change("scrap", func(w *world) { w.apps.Scrap("a") }), taintByHand("a"),
-		expect("a Lost ReleasedWithoutFence", "", "b", "db, files, log", "node fence a"), fenceRequest("a"), expectMoved(), expectAnswered(""))
 }
 
 func TestSharedAddressIsLeftOutOfAForcedFence(t *testing.T) {

@@ -88,7 +88,7 @@ func newWorld(t testing.TB, prepare ...func(*world)) *kittest.World {
 				}
 				return gate(obj)
 			}
-			return kittest.RunnerOf(kit.Define(&Recorder{Reader: reader(), MayTaint: w.mayTaint}, options), env)
+			return kittest.RunnerOf(kit.Define(&Recorder{Reader: reader()}, options), env)
 		},
 		func(env kit.Env) kittest.Runner {
 			return kittest.RunnerOf(kit.Define(&Controller{Reader: reader(), MayTaint: w.mayTaint}, Options()), env)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -214,15 +213,6 @@ func TestFenceWithoutItsEntriesIsNotReportedAsFenced(t *testing.T) {
 	if !slices.Contains(states, "a Lost Blocklisting") {
 		t.Errorf("lost nodes = %q, want a Lost Blocklisting", slices.Compact(states))
 	}
-}
-
-// Six minutes after a pod was deleted by force, Kubernetes detaches its volume from a lost node without a taint.
-func TestVolumeThatWasDetachedByForceStillCounts(t *testing.T) {
-	detach := step("detach by force", func(ctx context.Context, w *world) error {
-		w.apps.Scrap("a")
-		return w.Client.Delete(ctx, &storagev1.VolumeAttachment{Name: "db-a"})
-	})
-	play(t, onlyDB, cutOff("a"), detach, expect("a Lost ReleasedWithoutFence", "", "b", "volume db"), enableTimeout(), expect(fenced, addressesOfDB, "b"))
 }
 
 // In-tree plugins have no VolumeAttachments.

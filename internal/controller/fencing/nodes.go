@@ -50,12 +50,9 @@ func isReady(node *corev1.Node) bool { return node != nil && kube.NodeReady(node
 // answers. That kubelet cannot stop pods while its container runtime is down.
 func isLost(node *corev1.Node) bool { return node != nil && kube.NodeUnreachable(node) }
 
-// inService reports whether a node is neither lost, tainted out-of-service nor deleted. Only on such a node is a detached
-// volume assumed to be unmounted.
-//
-// The assumption can be wrong for a NotReady node: six minutes after a pod was deleted by force, Kubernetes detaches its
-// volume without waiting for the kubelet.
-func inService(node *corev1.Node) bool { return node != nil && !isLost(node) && !outOfService(node) }
+// inService reports whether a node is Ready and not tainted out-of-service. Only on such a node does Kubernetes wait for
+// the kubelet to unmount a volume before it detaches that volume.
+func inService(node *corev1.Node) bool { return isReady(node) && !outOfService(node) }
 
 // internalIPs returns the internal addresses of a Node. It leaves out external addresses, because nodes behind one gateway
 // share them.
@@ -182,6 +179,18 @@ func watchNodes() kit.Watch {
 	}
 	changed := func(e event.UpdateEvent) bool { return summary(e.ObjectOld) != summary(e.ObjectNew) }
 	return kit.Watch{Object: &corev1.Node{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: predicate.Funcs{UpdateFunc: changed}}
+}
+
+// watchDetaches wakes the controller when an attachment of a node that is not in service changes, as at a forced detach.
+func watchDetaches() kit.Watch {
+	toClusters := kube.ToAll(&cephv1.CephClusterList{})
+	return kit.Watch{Object: &storagev1.VolumeAttachment{}, Map: func(ctx context.Context, cache client.Reader, obj kit.Object) []kit.Key {
+		node, _ := kube.Lookup[corev1.Node](ctx, cache, kit.Key{Name: obj.(*storagev1.VolumeAttachment).Spec.NodeName})
+		if inService(node) {
+			return nil
+		}
+		return toClusters(ctx, cache, obj)
+	}}
 }
 
 // isRunning reports whether a cluster can have mounted volumes.

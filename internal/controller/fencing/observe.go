@@ -47,7 +47,10 @@ func Options() kit.Options {
 		status.Status.LostNodes = nil
 		return &kit.Plan{Next: pollIdle, Status: status, Conditions: []kit.Condition{{Type: names.ConditionNodeLost}}}
 	}
-	return kit.Options{Name: "node-fencing", Gate: gate, When: access.When(), Report: kit.Report{Shared: true}, Watches: []kit.Watch{watchNodes()}}
+	return kit.Options{
+		Name: "node-fencing", Gate: gate, When: access.When(), Report: kit.Report{Shared: true},
+		Watches: []kit.Watch{watchNodes(), watchDetaches()},
+	}
 }
 
 // Observed is the input to Plan.
@@ -73,13 +76,13 @@ type Observed struct {
 	Sessions monSessions
 }
 
-// suspect is a node that is lost, out of service, deleted, fenced or named in a request.
+// suspect is a node that is not Ready, out of service, deleted, fenced or named in a request.
 type suspect struct {
 	Name string
 	// HeldVolumes names the volumes of this cluster that the node may have mounted, whether they are attached or Detached.
 	HeldVolumes []string
-	// Detached names the HeldVolumes that Kubernetes has taken from a lost node. Kubernetes does so after a taint, and six
-	// minutes after a pod was deleted by force.
+	// Detached names the writable HeldVolumes that Kubernetes has taken or is taking from the node, although its kubelet has
+	// not unmounted them.
 	Detached []string
 	// ForeignVolumes names the attached volumes that a second writer would harm, and that the blocklist does not protect.
 	ForeignVolumes []string
@@ -90,12 +93,18 @@ type suspect struct {
 
 	// volumes has the details of each of the HeldVolumes.
 	volumes []*volume
+	// mounts has their names in the Node's status.
+	mounts []corev1.UniqueVolumeName
 }
 
-// hold adds a volume to the HeldVolumes.
-func (n *suspect) hold(v *volume) {
+// hold adds a volume to the HeldVolumes, and to Detached if it is detached and writable.
+func (n *suspect) hold(v *volume, detached bool) {
 	n.HeldVolumes = append(n.HeldVolumes, v.Name)
 	n.volumes = append(n.volumes, v)
+	n.mounts = append(n.mounts, v.InUseName)
+	if detached && !v.ReadOnly {
+		n.Detached = append(n.Detached, v.Name)
+	}
 }
 
 // daemons holds Ceph's maps. They show which daemons of a node still run, and which daemons a fence cuts off.
@@ -174,8 +183,9 @@ func (s Observed) needsWriters(cl *cephv1.CephCluster, suspect *suspect) (needed
 	case "":
 		return s.isAlmostDue(cl, suspect), false
 	case causeReleased:
-		// Kubernetes is already moving the volumes, so the known addresses are blocklisted first.
-		return false, false
+		// Kubernetes is already moving the volumes, so the known addresses are blocklisted first. Only a Ready node is
+		// looked at before, because it may be unmounting.
+		return isReady(s.Nodes[suspect.Name]), true
 	case causeDeleted:
 		// While the machine may still be unmounting, one live client is enough to postpone the fence.
 		return true, s.mayStillUnmount(suspect)
@@ -205,7 +215,7 @@ func (s Observed) isAlmostDue(cl *cephv1.CephCluster, suspect *suspect) bool {
 	return waiting && s.Now.Before(s.dueAt(cl, suspect)) && s.dueAt(cl, suspect).Sub(s.Now) <= watchTime
 }
 
-// suspectNames returns the nodes that are lost, out of service, deleted, fenced or named in a request.
+// suspectNames returns the nodes that are not Ready, out of service, deleted, fenced or named in a request.
 func (s Observed) suspectNames(cl *cephv1.CephCluster) []string {
 	suspects := sortedUnion(slices.Collect(maps.Keys(s.Fences)), requested(cl, names.FenceNodesAnnotation), requested(cl, names.UnfenceNodesAnnotation))
 	suspects = append(suspects, downtime.GoneNodes(cl)...)
@@ -313,16 +323,16 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 		case !mayBeMounted(node, pv):
 			continue // attached, but the kubelet does not use it
 		case vol != nil:
-			suspect.hold(vol)
+			suspect.hold(vol, attachment.DeletionTimestamp != nil)
 		case needsFence(pv):
 			suspect.ForeignVolumes = append(suspect.ForeignVolumes, fmt.Sprintf("%s (%s)", cmp.Or(volumeName(attachment), attachment.Name), attachment.Spec.Attacher))
 		}
 	}
 
-	// A volume that Kubernetes has detached from a lost node may still be mounted there. Finding such volumes lists all
-	// PersistentVolumes, so it is skipped when the fence is complete, and when there is no record: the node then had no
-	// volume attached when it was last healthy, or has been unfenced since.
-	mayHaveDetached := isLost(node) && observed.currentRecord(name).Node != "" && !observed.Fences[name].Value.Complete
+	// A volume that Kubernetes has detached from a node that is not in service may still be mounted there. Finding such volumes
+	// lists all PersistentVolumes, so it is skipped when the fence is complete, and when there is no record: the node
+	// then had no volume attached when it was last healthy, or has been unfenced since.
+	mayHaveDetached := node != nil && !inService(node) && observed.currentRecord(name).Node != "" && !observed.Fences[name].Value.Complete
 	if !mayHaveDetached {
 		return suspect, nil
 	}
@@ -332,13 +342,29 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 		return nil, err
 	}
 	for _, vol := range detached {
-		suspect.hold(vol)
-		suspect.Detached = append(suspect.Detached, vol.Name)
+		if !observed.onlyWaitsFor(node, vol) {
+			suspect.hold(vol, true)
+		}
 	}
 	return suspect, nil
 }
 
-// findDetached returns the writable volumes that are no longer attached, although the kubelet has not unmounted them.
+// onlyWaitsFor reports whether a node has never had a volume that it lists as in use. A kubelet lists a volume as soon as a
+// pod needs it, even while another node has it. Without a taint, Kubernetes takes no volume from a Ready node, so an
+// attachment elsewhere from that time shows that this node was only waiting.
+func (s snapshot) onlyWaitsFor(node *corev1.Node, vol *volume) bool {
+	if vol.Shared || outOfService(node) {
+		return false
+	}
+
+	_, readyUntil := kube.NodeReadiness(node)
+	isOlder := func(a *storagev1.VolumeAttachment) bool {
+		return volumeName(a) == vol.Name && a.CreationTimestamp.Time.Before(readyUntil)
+	}
+	return slices.ContainsFunc(slices.Concat(slices.Collect(maps.Values(s.Attachments))...), isOlder)
+}
+
+// findDetached returns the volumes that the kubelet lists as in use, although they are not attached.
 func findDetached(ctx context.Context, finder *finder, node *corev1.Node, attached []corev1.UniqueVolumeName) ([]*volume, error) {
 	missing := slices.DeleteFunc(slices.Clone(node.Status.VolumesInUse), func(name corev1.UniqueVolumeName) bool {
 		return !isMountOfCeph(name) || slices.Contains(attached, name)
@@ -364,7 +390,7 @@ func findDetached(ctx context.Context, finder *finder, node *corev1.Node, attach
 		if err != nil {
 			return nil, err
 		}
-		if vol != nil && !vol.ReadOnly {
+		if vol != nil {
 			detached = append(detached, vol)
 		}
 	}

@@ -171,36 +171,33 @@ func TestRecordsCostLittleForManyVolumes(t *testing.T) {
 
 // With a storage network, no mount comes from its Node's own address. As in Linux, the images of a node share one client.
 func TestStorageNetworkCostsOneLookupForEachNode(t *testing.T) {
-	for name, mayTaint := range map[string]bool{"with fencing": true, "without fencing": false} {
-		prepare := func(w *world) {
-			w.mayTaint = mayTaint
-			w.apps.SharesClients = true
-			w.apps.Volumes = nil
-			for i := range 100 {
-				m := &w.apps.Machines[i%len(w.apps.Machines)]
-				m.ClientIPs = m.ClientIPs[:1]
-				w.apps.Volumes = append(w.apps.Volumes, apptest.Volume{Name: fmt.Sprint("v", i), Pool: "rbd", First: m.Name})
+	prepare := func(w *world) {
+		w.apps.SharesClients = true
+		w.apps.Volumes = nil
+		for i := range 100 {
+			m := &w.apps.Machines[i%len(w.apps.Machines)]
+			m.ClientIPs = m.ClientIPs[:1]
+			w.apps.Volumes = append(w.apps.Volumes, apptest.Volume{Name: fmt.Sprint("v", i), Pool: "rbd", First: m.Name})
+		}
+	}
+	count := verify("count", func(_ context.Context, w *world) error {
+		runs := slices.DeleteFunc(w.Ceph.Commands(), func(c cephtest.Sent) bool { return c.Prefix != "rbd status" })
+		// The first lookups come before the mounts.
+		if limit := 5 + 2*maxLookups; len(runs) > limit {
+			return fmt.Errorf("%d runs of rbd for 5 nodes, want at most %d", len(runs), limit)
+		}
+		return nil
+	})
+	recorded := verify("recorded", func(ctx context.Context, w *world) error {
+		records, err := readRecords[nodeClients](ctx, w.Client, childtest.Namespace, labelClients)
+		for _, m := range w.apps.Machines {
+			if got := addressStrings(records[m.Name].Value.ClientIPs); !slices.Equal(got, m.ClientIPs) {
+				return fmt.Errorf("node %s is recorded at %v, want %v", m.Name, got, m.ClientIPs)
 			}
 		}
-		count := verify("count", func(_ context.Context, w *world) error {
-			runs := slices.DeleteFunc(w.Ceph.Commands(), func(c cephtest.Sent) bool { return c.Prefix != "rbd status" })
-			// With fencing, the first lookups come before the mounts.
-			if limit := map[bool]int{true: 5 + 2*maxLookups, false: 5}[mayTaint]; len(runs) > limit {
-				return fmt.Errorf("%d runs of rbd for 5 nodes, want at most %d", len(runs), limit)
-			}
-			return nil
-		})
-		recorded := verify("recorded", func(ctx context.Context, w *world) error {
-			records, err := readRecords[nodeClients](ctx, w.Client, childtest.Namespace, labelClients)
-			for _, m := range w.apps.Machines {
-				if got := addressStrings(records[m.Name].Value.ClientIPs); !slices.Equal(got, m.ClientIPs) {
-					return fmt.Errorf("node %s is recorded at %v, want %v", m.Name, got, m.ClientIPs)
-				}
-			}
-			return err
-		})
-		t.Run(name, func(t *testing.T) { play(t, prepare, letPass(5*time.Minute), count, recorded) })
-	}
+		return err
+	})
+	play(t, prepare, letPass(5*time.Minute), count, recorded)
 }
 
 // A client that belongs to no node makes the operator look at each volume, but only once.

@@ -205,20 +205,21 @@ func (s Observed) withEntries(addresses []netip.Addr) []netip.Addr {
 	})
 }
 
-// isReleased reports whether Kubernetes may move volumes that a node may still have mounted, because the node is tainted
-// out-of-service or its Node is deleted. Before a fence has begun, that means that someone else has released them.
+// isReleased reports whether Kubernetes moves volumes that a node may still have mounted. It does so if the Node is deleted
+// or tainted out-of-service, and six minutes after a pod was deleted by force from a node that is not Ready. Before a fence
+// has begun, that means that someone else has released the volumes.
 func (s Observed) isReleased(suspect *suspect) bool {
 	node := s.Nodes[suspect.Name]
-	holdsVolumes := len(suspect.HeldVolumes) > 0
 	record := s.currentRecord(suspect.Name)
-	if node == nil {
-		return record.Node != "" && holdsVolumes
-	}
 
-	// Kubernetes removes the attachments within seconds of a taint. After that, only the record shows that the node had mounts.
-	hadMounts := len(record.ClientIPs) > 0
-	lostWithVolumes := isLost(node) && holdsVolumes
-	return outOfService(node) && (hadMounts || lostWithVolumes)
+	switch {
+	case node == nil:
+		return record.Node != "" // the record of a node that had unmounted is gone
+	case outOfService(node) && !isReady(node):
+		// Kubernetes now deletes the pods by force, so the fence does not wait for the first detach.
+		return len(record.ClientIPs) > 0 || len(suspect.HeldVolumes) > 0
+	}
+	return !inService(node) && len(suspect.Detached) > 0
 }
 
 // causeOf returns why a node is due to be fenced, or "" if it is not. The cause selects the checks that may refuse the
@@ -229,20 +230,11 @@ func (s Observed) causeOf(cl *cephv1.CephCluster, suspect *suspect) cause {
 	timeout := cl.Spec.NodeFencing.Timeout
 	isRequested := s.wantsFence(cl, suspect)
 
-	// The CSI driver blocklists a tainted node by itself, but only at the addresses that it has stored. The operator adopts
-	// that fence even without a timeout or a request, in order to complete it and to lift it after the reboot.
-	_, recorded := s.Clients[suspect.Name]
-	fencedByDriver := recorded && outOfService(node) && len(s.withEntries(s.ownAddresses(suspect.Name))) > 0
-	if fencedByDriver {
-		return causeReleased
-	}
-
 	// The machine of a deleted Node may still be unmounting, and causeDeleted gives it time for that. A request skips the wait.
-	if timeout != nil && !isRequested && node == nil && s.isReleased(suspect) {
+	if !isRequested && node == nil && s.isReleased(suspect) {
 		return causeDeleted
 	}
-	fencingAllowed := timeout != nil || isRequested
-	if fencingAllowed && s.isReleased(suspect) {
+	if s.isReleased(suspect) || s.isFencedByDriver(suspect) {
 		return causeReleased
 	}
 
@@ -252,7 +244,7 @@ func (s Observed) causeOf(cl *cephv1.CephCluster, suspect *suspect) cause {
 
 	// A fence costs the node a reboot, so the timeout applies only to a node that keeps volumes from moving.
 	_, lostAt := kube.NodeReadiness(node)
-	blocksVolumes := isLost(node) && len(suspect.HeldVolumes) > 0 && !outOfService(node)
+	blocksVolumes := isLost(node) && len(suspect.HeldVolumes) > 0
 	timedOut := timeout != nil && s.Now.Sub(lostAt) >= timeout.Duration
 	if blocksVolumes && timedOut {
 		return causeTimeout
@@ -260,19 +252,23 @@ func (s Observed) causeOf(cl *cephv1.CephCluster, suspect *suspect) cause {
 	return ""
 }
 
+// isFencedByDriver reports whether the CSI driver has blocklisted a tainted node, which it does only at the addresses that it
+// has stored. The operator adopts that fence, in order to complete it and to lift it after the reboot.
+func (s Observed) isFencedByDriver(suspect *suspect) bool {
+	_, recorded := s.Clients[suspect.Name]
+	return recorded && outOfService(s.Nodes[suspect.Name]) && len(s.withEntries(s.ownAddresses(suspect.Name))) > 0
+}
+
 // refuseRequest returns why a request to fence a node is dropped, or "". The request is dropped as soon as the kubelet
 // answers, even if the node is not Ready. Otherwise a request that has been waiting could hit a node that has just rebooted.
 func (s Observed) refuseRequest(suspect *suspect) string {
-	node := s.Nodes[suspect.Name]
-	_, recorded := s.Clients[suspect.Name]
-
-	switch {
+	switch node := s.Nodes[suspect.Name]; {
+	case node == nil:
+		return "there is no such Node, and no record of its addresses" // a deleted Node with a record is released
 	case isReady(node):
 		return "it is Ready; drain it instead"
-	case node != nil && !isLost(node):
+	case !isLost(node):
 		return "its kubelet answers; drain it, or switch it off first"
-	case node == nil && !recorded:
-		return "there is no such Node, and no record of its addresses"
 	}
 	return ""
 }
@@ -390,7 +386,11 @@ func (s Observed) keepOnlyClients(suspect *suspect, why string) decision {
 	if s.Nodes[suspect.Name] == nil {
 		clients = uniqueClients(clients, suspect.Writers.Clients)
 	}
+	return s.narrowTo(clients, suspect, why)
+}
 
+// narrowTo is keepOnlyClients for the given clients.
+func (s Observed) narrowTo(clients []cephClient, suspect *suspect, why string) decision {
 	var steps []kit.Action
 	for _, c := range clients {
 		steps = append(steps, cephosd.BlocklistClient(c.IP, c.Nonce, clientLifetime))
@@ -399,14 +399,14 @@ func (s Observed) keepOnlyClients(suspect *suspect, why string) decision {
 	// The clients are blocklisted before the addresses are freed or the record is deleted. The old mounts can then never
 	// write in between, and a crash does not lose the list of clients.
 	why += ", so only its old clients stay blocklisted"
-	if fenced {
+	if _, fenced := s.Fences[suspect.Name]; fenced {
 		result := s.liftFence(suspect, why)
 		result.Steps = append(steps, result.Steps...)
 		return result
 	}
 
 	event := kit.Event{Reason: "ClientsBlocklisted", Message: "node " + suspect.Name + " needs no fence: " + why}
-	steps = append(steps, kit.WithEvent{Event: event, Then: kit.Delete{Object: record.Object}})
+	steps = append(steps, kit.WithEvent{Event: event, Then: kit.Delete{Object: s.Clients[suspect.Name].Object}})
 	return decision{State: cephv1.NodeLost, Explanation: explanation{Reason: "Blocklisting", Message: why}, Steps: steps}
 }
 
@@ -420,7 +420,7 @@ func (s Observed) knownClients(suspect *suspect) []cephClient {
 func (s Observed) newFence(suspect *suspect, addresses []netip.Addr, why cause) fence {
 	created := fence{
 		Node: suspect.Name, Addresses: addresses, Since: s.Now.UTC().Truncate(time.Second), Cause: why,
-		Clients: s.knownClients(suspect), Seen: suspect.Writers.Seen,
+		Clients: s.knownClients(suspect), Seen: suspect.Writers.Seen, Mounts: suspect.mounts,
 	}
 
 	// The fence is lifted when the boot that it names has ended. That is usually the Node's current boot. It is the recorded boot
@@ -469,7 +469,7 @@ func (s Observed) pollInterval(cl *cephv1.CephCluster, suspect *suspect) time.Du
 	if timeout := cl.Spec.NodeFencing.Timeout; timeout != nil && s.Now.Sub(lostAt) < timeout.Duration+detachTime {
 		return pollActive
 	}
-	if s.Now.Sub(lostAt) < time.Hour {
+	if s.Now.Sub(lostAt) < time.Hour || isReady(s.Nodes[suspect.Name]) {
 		return pollWaiting
 	}
 	return pollIdle
@@ -480,7 +480,7 @@ func (s Observed) cephUnreachable() explanation {
 	return explanation{"CephUnreachable", message, "restore the mons' quorum first; no volume can be mounted elsewhere until then"}
 }
 
-// maintainFence completes a fence, keeps its entries in place, and lifts it after a reboot.
+// maintainFence completes a fence, keeps its entries in place, and lifts it when the old mounts are gone.
 func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decision {
 	current := s.Fences[suspect.Name].Value
 	node := s.Nodes[suspect.Name]
@@ -505,12 +505,18 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 		return result
 	}
 
-	// The two ways in which a fence ends by itself come first, so that no entry is added to a fence that is being lifted.
+	// The ways in which a fence ends by itself come first, so that no entry is added to a fence that is being lifted.
 	if current.Boot.ended(node) {
 		return s.liftAfterReboot(cl, suspect)
 	}
 	if heir := s.heirOf(current); heir != "" {
 		return s.keepOnlyClients(suspect, "another machine, node "+heir+", has inherited its address")
+	}
+
+	// A node without a taint is given pods, so it must be able to mount as soon as that is safe. The clients in its record
+	// are left out, because they may have connected since its return.
+	if inService(node) && current.isUnmountedOn(node) {
+		return s.narrowTo(current.Clients, suspect, "its kubelet has unmounted its old volumes")
 	}
 
 	// Further addresses of the fenced machine may have been found since the fence began. They too are saved before they are
@@ -549,14 +555,9 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 	case !current.Complete:
 		return s.completeFence(cl, suspect, current)
 
-	case node != nil && sameBoot && node.CreationTimestamp.After(current.Since) && s.MayTaint:
-		// The fenced machine has registered a new Node without rebooting. That Node has no taint, so it would be given pods
-		// that cannot mount. The fence is therefore reopened, with a cause for which completeFence sets the taint.
-		// Since is moved up to the Node's creation or later, so that this case matches only once.
-		current.Since = s.Now.UTC().Truncate(time.Second)
-		if node.CreationTimestamp.After(current.Since) {
-			current.Since = node.CreationTimestamp.UTC() // the API server's clock is ahead
-		}
+	case sameBoot && inService(node) && s.MayTaint:
+		// The fenced machine is back with its old mounts and without a taint, so it would be given pods that cannot mount.
+		// The fence is therefore reopened, with a cause for which completeFence sets the taint.
 		current.Cause = causeTimeout
 		current.Complete = false
 		result.Steps = []kit.Action{kit.Apply{Object: current.configMap(cl)}}
@@ -565,7 +566,7 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 	// The node is fenced, so a request to fence it is done.
 	result.AnsweredAnnotation = names.FenceNodesAnnotation
 	result.Explanation = s.describeFenced(cl, suspect, current)
-	if result.Explanation.Reason == reasonAwaitingReboot {
+	if result.Explanation.Reason == reasonAwaitingReboot && !inService(node) {
 		result.Next = pollIdle
 	}
 

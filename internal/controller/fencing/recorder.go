@@ -34,8 +34,6 @@ const (
 // never waits for lookups of the volumes of healthy nodes.
 type Recorder struct {
 	access.Reader
-	// MayTaint says that the operator has the optional role for patching Nodes.
-	MayTaint bool
 
 	// searches holds a *search for each namespace. They only save lookups, so it is safe to lose them in a restart.
 	searches sync.Map
@@ -64,8 +62,6 @@ type Survey struct {
 	snapshot
 	// Sessions is nil if the mons were not asked, or have not answered.
 	Sessions *monSessions
-	// UsesFencing means that the cluster has a timeout, or that the operator may taint Nodes.
-	UsesFencing bool
 	// Searching means that more lookups are due than one reconcile may make.
 	Searching bool
 	// Findings is by node. It is nil unless the search has ended.
@@ -84,7 +80,7 @@ func (r *Recorder) Observe(ctx context.Context, cl *cephv1.CephCluster) (Survey,
 	if err != nil {
 		return Survey{}, err
 	}
-	survey := Survey{snapshot: cached, UsesFencing: r.MayTaint || cl.Spec.NodeFencing.Timeout != nil, Next: surveyPeriod}
+	survey := Survey{snapshot: cached, Next: surveyPeriod}
 
 	attachments := survey.attachmentsInTurn()
 	if len(attachments) == 0 && len(survey.Clients) == 0 {
@@ -93,7 +89,7 @@ func (r *Recorder) Observe(ctx context.Context, cl *cephv1.CephCluster) (Survey,
 	}
 
 	isNew := func(a *storagev1.VolumeAttachment) bool { return survey.Now.Sub(a.CreationTimestamp.Time) < mountTime }
-	if survey.UsesFencing && slices.ContainsFunc(attachments, isNew) {
+	if slices.ContainsFunc(attachments, isNew) {
 		survey.Next = mountPoll
 	}
 
@@ -119,7 +115,7 @@ func (r *Recorder) Observe(ctx context.Context, cl *cephv1.CephCluster) (Survey,
 }
 
 // mayBeMounts returns a node's attachments that are, or will be, mounts of Ceph. Kubernetes detaches a volume from a
-// Ready node only after the kubelet has unmounted it. See inService for a NotReady node.
+// node in service only after the kubelet has unmounted it.
 func (s snapshot) mayBeMounts(node string) []*storagev1.VolumeAttachment {
 	return slices.DeleteFunc(slices.Clone(s.Attachments[node]), func(a *storagev1.VolumeAttachment) bool {
 		return !mountsDirectly(a.Spec.Attacher) || a.DeletionTimestamp != nil
@@ -177,12 +173,12 @@ func (*Recorder) Plan(cl *cephv1.CephCluster, survey Survey) kit.Plan {
 }
 
 // desiredClients returns a node's record, and whether the node needs one. The record is needed until the node has unmounted
-// its volumes, has rebooted, or is deleted and has nothing attached.
+// its volumes or has rebooted. Controller deletes the record of a deleted Node, once it has blocklisted the clients.
 func (s Survey) desiredClients(owners addressOwners, name string) (_ nodeClients, needed bool) {
 	node := s.Nodes[name]
 	saved, recorded := s.Clients[name]
 
-	// The first three cases cover the nodes in service. The others are about a node that is lost, tainted or deleted.
+	// The first three cases cover the nodes in service. The others are about a node that is not Ready, tainted or deleted.
 	switch {
 	case inService(node) && len(s.mayBeMounts(name)) == 0:
 		return nodeClients{}, false
@@ -200,8 +196,6 @@ func (s Survey) desiredClients(owners addressOwners, name string) (_ nodeClients
 		// The old record is kept while the node is tainted. Controller needs its addresses to find and remove the entries that
 		// the CSI driver has added.
 		return saved.Value, outOfService(node)
-	case node == nil && len(s.Attachments[name]) == 0:
-		return nodeClients{}, false
 	}
 	return s.recordOfLostNode(owners, name), true
 }
@@ -256,7 +250,7 @@ func (s Survey) recordOfHealthyNode(owners addressOwners, node *corev1.Node) nod
 	return after
 }
 
-// recordOfLostNode returns the record of a node that is lost, tainted or deleted. It never drops a client, because a client
+// recordOfLostNode returns the record of a node that is not Ready, tainted or deleted. It never drops a client, because a client
 // that Ceph no longer shows may only be cut off.
 func (s Survey) recordOfLostNode(owners addressOwners, name string) nodeClients {
 	record := s.Clients[name].Value

@@ -100,6 +100,8 @@ type fence struct {
 	// Attachments are the VolumeAttachments that the node had when the fence began.
 	Attachments []types.UID `json:"attachments"`
 	Cause       cause       `json:"cause"`
+	// Mounts are the volumes that the node may have had mounted when the fence began, as its kubelet names them.
+	Mounts []corev1.UniqueVolumeName `json:"mounts,omitempty"`
 	// Seen names the volumes whose writer Ceph showed before the first entry. An MDS forgets a writer once it is blocklisted.
 	Seen []string `json:"seen,omitempty"`
 	// Missed names the volumes that someone else has released although their writer may be at another address.
@@ -111,6 +113,15 @@ type fence struct {
 // lacks reports whether any of the addresses is not part of the fence.
 func (f fence) lacks(addresses []netip.Addr) bool { return len(without(addresses, f.Addresses)) > 0 }
 
+// isUnmountedOn reports whether the fenced machine's kubelet has given up all volumes that it had. node must not come from
+// the cache. A restarted kubelet can omit a volume that is still mounted, so the answer is no unless the fence also knows
+// the clients that are to stay blocklisted.
+func (f fence) isUnmountedOn(node *corev1.Node) bool {
+	known := len(f.Mounts) > 0 && len(f.Clients) > 0 && len(f.Missed) == 0
+	inUse := func(name corev1.UniqueVolumeName) bool { return slices.Contains(node.Status.VolumesInUse, name) }
+	return known && bootOf(node) == f.Boot && !slices.ContainsFunc(f.Mounts, inUse)
+}
+
 // cause is why a node is fenced.
 type cause string
 
@@ -119,7 +130,7 @@ const (
 	causeRequest cause = "request"
 	// causeTimeout means that the node has been lost for spec.nodeFencing.timeout.
 	causeTimeout cause = "timeout"
-	// causeReleased means that someone else has tainted the node, and causeDeleted that they have deleted its Node.
+	// causeReleased means that someone else has tainted the node or forced a detach, and causeDeleted that they have deleted its Node.
 	causeReleased cause = "released"
 	causeDeleted  cause = "deleted"
 )

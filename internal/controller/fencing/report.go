@@ -33,20 +33,7 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, suspect *suspect) dec
 	timeout := cl.Spec.NodeFencing.Timeout
 	maintenance := notInMaintenance(s, cl, suspect)
 
-	// A release without a fence comes first, because it puts data at risk even if the node is not lost or holds no volume any more.
 	switch {
-	case s.isReleased(suspect) || len(suspect.Detached) > 0:
-		volumes := "its former volumes"
-		if len(suspect.HeldVolumes) > 0 {
-			volumes = "volume " + kit.Few(sortedUnion(suspect.HeldVolumes))
-		}
-		result.Explanation = explanation{
-			Reason: "ReleasedWithoutFence",
-			Message: "it was not fenced before the out-of-service taint or the deletion of its Node or pods; " +
-				"if the machine still runs, it can corrupt " + volumes,
-			Hint: fmt.Sprintf("keep the machine off, or run kubectl castellan -n %s node fence %s", cl.Namespace, suspect.Name),
-		}
-
 	case !isLost(node) || unused:
 		return decision{}
 
@@ -58,7 +45,7 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, suspect *suspect) dec
 		result.Explanation = explanation{"Unreachable", "it is unreachable; it runs Ceph daemons, but uses no volume of this cluster",
 			"start it, or " + removeHint(cl, suspect.Name)}
 
-	case timeout == nil || outOfService(node):
+	case timeout == nil:
 		result.Explanation = explanation{"Unreachable", "it is unreachable and holds volume " + kit.Few(suspect.HeldVolumes), fenceHint(cl, suspect.Name)}
 
 	default:
@@ -89,12 +76,16 @@ func (s Observed) describeFenced(cl *cephv1.CephCluster, suspect *suspect, saved
 	ifGone := removeHint(cl, suspect.Name)
 
 	// The cases about attached volumes come before those that ask for a reboot, because applications are waiting for the volumes.
+	// The exception is a node in service, whose kubelet can release the volumes in a drain.
 	switch {
 	case node == nil:
 		return explanation{reasonAwaitingReboot, "its Node is deleted, and Kubernetes moves its volumes six minutes later", ifGone}
 	case bootOf(node) != saved.Boot:
 		return explanation{reasonAwaitingReboot, "another machine has taken its name, and the fenced one may still run",
 			"if the fenced machine is gone for good, run " + unfenceCommand(cl, suspect.Name)}
+	case inService(node):
+		message := "it has returned and is given pods, but cannot mount volumes until its old mounts are gone"
+		return explanation{reasonAwaitingReboot, message, "run kubectl cordon " + suspect.Name + "; then drain it, reboot it and uncordon it"}
 	case len(attached) > 0 && !outOfService(node):
 		return explanation{"TaintMissing", "it is blocklisted, but keeps volume " + kit.Few(attached) + " until it is tainted", "run " + taintCommand(suspect.Name)}
 	case len(attached) > 0 && s.Now.Sub(saved.Since) < detachTime:

@@ -74,12 +74,9 @@ func (search *search) run(ctx context.Context, finder *finder, survey Survey, at
 		node := attachment.Spec.NodeName
 		last := search.lastLookup(attachment, unassigned)
 
-		// In a cluster that does not use fencing, lookups stop at each node's first client. With fencing, they go on until every client
-		// has a node, and a node without any client is always looked at, because it may be behind another node's address.
-		needed := len(unplaced) > 0 && !hasClient[node]
-		if survey.UsesFencing {
-			needed = len(unplaced) > 0 || !hasClient[node]
-		}
+		// The lookups go on until every client has a node. A node without any client is always looked at, because it may be
+		// behind another node's address.
+		needed := len(unplaced) > 0 || !hasClient[node]
 		switch {
 		case !needed || last.done || !attachment.Status.Attached:
 			continue

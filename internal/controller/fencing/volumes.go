@@ -45,6 +45,8 @@ type volume struct {
 	// Name is the name of its PersistentVolume.
 	Name   string
 	Handle string
+	// InUseName is its name in the status of a Node.
+	InUseName corev1.UniqueVolumeName
 	// ReadOnly means that no node can write to it, and Shared that it is made for several nodes at once.
 	ReadOnly, Shared bool
 	// Root is the mounted directory. It may be "" for a subvolume of an old driver.
@@ -132,7 +134,7 @@ func (f *finder) volumeOf(ctx context.Context, pv *corev1.PersistentVolume) (*vo
 	attributes := pv.Spec.CSI.VolumeAttributes
 	vol := &volume{
 		Location: location, Name: pv.Name, Handle: pv.Spec.CSI.VolumeHandle, Root: cmp.Or(attributes["rootPath"], attributes["subvolumePath"]),
-		ReadOnly: isReadOnly(pv), Shared: slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany),
+		ReadOnly: isReadOnly(pv), Shared: slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany), InUseName: inUseName(pv),
 	}
 	vol.NBD = attributes["mounter"] == "rbd-nbd" || attributes["tryOtherMounters"] == "true"
 

@@ -98,6 +98,10 @@ func (v Volume) driver() string {
 	return "rook-ceph.cephfs.csi.ceph.com"
 }
 
+func (v Volume) inUseName() corev1.UniqueVolumeName {
+	return corev1.UniqueVolumeName("kubernetes.io/csi/" + v.driver() + "^" + v.Name)
+}
+
 func (v Volume) image() cephtest.Image { return cephtest.Image{Pool: v.Pool, Name: v.Name} }
 
 type mount struct {
@@ -175,7 +179,7 @@ func (w *World) Reinstall(name string) {
 	m.machineID = fmt.Sprint("installed-at-boot-", m.boots)
 }
 
-// Scrap ends the mounts of a machine that is gone for good.
+// Scrap ends the mounts of a machine, which is gone for good or has unmounted them.
 func (w *World) Scrap(name string) {
 	w.mounts = slices.DeleteFunc(w.mounts, func(m mount) bool { return m.machine == name })
 }
@@ -371,6 +375,11 @@ func (w *World) syncNode(ctx context.Context, m *Machine, attachments []storagev
 				node.Status.VolumesInUse = append(node.Status.VolumesInUse, inUseName(&a))
 			}
 		}
+		for _, v := range w.Volumes {
+			if w.isMounted(v.Name, m.Name) && !slices.Contains(node.Status.VolumesInUse, v.inUseName()) {
+				node.Status.VolumesInUse = append(node.Status.VolumesInUse, v.inUseName())
+			}
+		}
 	case w.Now().Sub(m.faultSince) >= nodeGracePeriod:
 		ready = corev1.ConditionUnknown
 	default:
@@ -390,6 +399,10 @@ func inUseName(a *storagev1.VolumeAttachment) corev1.UniqueVolumeName {
 	return corev1.UniqueVolumeName("kubernetes.io/csi/" + a.Spec.Attacher + "^" + *a.Spec.Source.PersistentVolumeName)
 }
 
+func (w *World) isMounted(volume, machine string) bool {
+	return slices.ContainsFunc(w.mounts, func(x mount) bool { return x.volume == volume && x.machine == machine })
+}
+
 // moveVolume attaches, mounts or detaches a volume.
 func (w *World) moveVolume(ctx context.Context, v *Volume, nodes map[string]*corev1.Node, attachments []storagev1.VolumeAttachment) (changed bool, _ error) {
 	i := slices.IndexFunc(attachments, func(a storagev1.VolumeAttachment) bool { return *a.Spec.Source.PersistentVolumeName == v.Name })
@@ -398,9 +411,11 @@ func (w *World) moveVolume(ctx context.Context, v *Volume, nodes map[string]*cor
 	}
 	a := &attachments[i]
 	m, node := w.Machine(a.Spec.NodeName), nodes[a.Spec.NodeName]
-	mounted := slices.ContainsFunc(w.mounts, func(x mount) bool { return x.volume == v.Name && x.machine == m.Name })
+	mounted := w.isMounted(v.Name, m.Name)
+	// Under the taint, the pod ends when its kubelet stops it, or when the Node is no longer Ready.
+	podRemains := kube.NodeReady(node) && (m.fault == CutOff || m.fault == KubeletDead)
 	switch {
-	case isOutOfService(node) && w.SlowDetach:
+	case isOutOfService(node) && (w.SlowDetach || podRemains):
 		return false, nil
 	case isOutOfService(node) && m.DriverIP != "" && slices.Contains(w.staged, a.Name):
 		const threeYears = 3 * 365 * 24 * time.Hour
