@@ -54,6 +54,10 @@ var outages = rapid.Custom(func(t *rapid.T) history {
 	for range 30 {
 		add(slices.Concat(operatorFaults, nodeFaults)...)
 	}
+	// A released volume has one writer without a timeout too.
+	add("no fencing timeout")
+	add("cut off", "dead kubelet")
+	add("delete node", "delete app node")
 	add("expect progress")
 	return h
 })
@@ -75,6 +79,9 @@ var applicationKinds = map[string]func(s *simulation, machine string) error{
 	"inherit":         func(s *simulation, _ string) error { return s.replaceAppNode() },
 	"pause":           func(s *simulation, _ string) error { return s.runRounds(2 * time.Minute) },
 	"expect moves":    (*simulation).expectMoves,
+	"no fencing timeout": func(s *simulation, _ string) error {
+		return s.changeSpec("fence only what is released", func(c *cephv1.ClusterSpec) { c.NodeFencing.Timeout = nil })
+	},
 }
 
 func isAppNode(name string) bool { return strings.HasPrefix(name, appNodePrefix) }
