@@ -88,6 +88,7 @@ func TestDiagnose(t *testing.T) {
 	d.up(t)
 	d.blockStorage(t)
 	t.Run("tools", d.tools)
+	t.Run("large export", d.largeExport)
 	t.Run("healthy", func(t *testing.T) {
 		for _, line := range everydayCommands {
 			d.expect(t, osdEdit, line, 0, "")

@@ -30,32 +30,35 @@ const (
 
 const fencingTimeout = 30 * time.Second
 
-// TestUnfencedMoveCorruptsData shows what fencing prevents, and so that TestLostNode can fail: a node
-// that was only cut off is tainted by hand, and returns after its volume has moved.
-func TestUnfencedMoveCorruptsData(t *testing.T) {
+// TestUnfencedMoveKeepsData moves a volume without asking for a fence, in a cluster that has neither a timeout nor the
+// permission to taint Nodes: a node that was only cut off is tainted by hand, and returns after its volume has moved.
+func TestUnfencedMoveKeepsData(t *testing.T) {
 	l := startMoveLab(t, "")
 	l.patch(t, `{"spec":{"nodeFencing":null}}`)
+	l.lab.MustKubectl(t, "delete", "--ignore-not-found", "-f", filepath.Join(repository, "deploy", "node-fencing.yaml")) // of a reused lab
 	l.runDrivers(t, false, rbdDriver)
 	a := l.newApplication(t, rbdDriver)
-	a.expectOwnAddress(t, a.start(t))
+	a.startRecorded(t)
 
 	noError(t, kernelnode.Partition(l.lab.Name, victim))
 	l.awaitUnknown(t, victim)
 	const taint = corev1.TaintNodeOutOfService + "=nodeshutdown:NoExecute"
 	l.lab.MustKubectl(t, "taint", "node", victim, taint)
 	moved := a.awaitPod(t, survivor, stepTimeout)
+	a.expectOnlyVictimFenced(t)
 	a.awaitWrites(t, moved, 20)
 	a.expectOwnAddress(t, moved)
-	a.stop(t, moved)
-	a.expectIntact(t)
+	a.stop(t, moved) // its own writes could cover the damage
 
 	l.reconnect(t, victim)
-	found := a.damage(t)
-	if len(found) == 0 {
-		t.Error("the volume is intact, want damage from the old node's writes")
-	}
-	t.Logf("the damage:\n%s", strings.Join(found, "\n"))
+	a.expectIntact(t)
+
+	// Without the taint the node is given pods, so its addresses are freed once it has unmounted.
 	l.lab.MustKubectl(t, "taint", "node", victim, taint+"-")
+	a.awaitUnfenced(t)
+	last := a.start(t)
+	a.stop(t, last)
+	a.expectIntact(t)
 }
 
 // TestLostNode loses a node whose pod writes to an image with only "layering" and to a subvolume, both
@@ -355,7 +358,7 @@ func (a *application) awaitMove(t *testing.T, name string, lost time.Time, limit
 	return moved
 }
 
-// returnWithoutReboot reconnects the victim with its mounts, as TestUnfencedMoveCorruptsData does. The new
+// returnWithoutReboot reconnects the victim with its mounts. The new
 // pod is stopped first, because its own writes could cover the damage.
 func (a *application) returnWithoutReboot(t *testing.T, old, moved *applicationPod) {
 	t.Helper()
@@ -382,6 +385,11 @@ func (a *application) finish(t *testing.T, moved *applicationPod) {
 func (a *application) rebootVictim(t *testing.T) {
 	t.Helper()
 	a.reboot(t, victim)
+	a.awaitUnfenced(t)
+}
+
+func (a *application) awaitUnfenced(t *testing.T) {
+	t.Helper()
 	testlab.Until(t, stepTimeout, "the fence is lifted", func(ctx context.Context) error {
 		tainted, err := a.tainted(ctx, victim)
 		if nodes := a.lostNodes(t); err != nil || tainted || len(nodes) > 0 {
