@@ -189,7 +189,7 @@ func (c Client) Safety(ctx context.Context, id int) (Safety, error) {
 	safety := Safety{Exists: true, Destroyed: entry.Destroyed(), Up: bool(entry.Up)}
 
 	// The PGs are read first, because a PG that is reported again between the two reads would hide that Ceph's answer is stale.
-	stat, statErr := pg.New(c.c).Stat(ctx)
+	whyStale := pg.New(c.c).WhyStale(ctx)
 	answer, err := c.SafeToDestroy(ctx, id)
 	refusal, isRefusal := errors.AsType[*ceph.Error](err)
 	switch {
@@ -198,13 +198,10 @@ func (c Client) Safety(ctx context.Context, id int) (Safety, error) {
 		safety.Unreported = true
 	case err != nil:
 		return Safety{}, err
-	case answer.IsSafe(id) && statErr != nil:
-		return Safety{}, statErr
-	case answer.IsSafe(id) && stat.WhyStale() != "":
-		safety.Why = stat.WhyStale()
-		safety.Unreported = true
 	case answer.IsSafe(id):
-		safety.Safe = true
+		safety.Safe = whyStale == ""
+		safety.Unreported = !safety.Safe
+		safety.Why = whyStale
 	case slices.Contains(answer.Active, id):
 		safety.Why = "PGs are mapped to it"
 	case slices.Contains(answer.StoredPGs, id):

@@ -134,15 +134,6 @@ func (s Stat) Except(good func(state string) bool) string {
 	return strings.Join(slices.Compact(bad), ", ")
 }
 
-// WhyStale returns why the statistics prove nothing about where data is, or "". A PG is stale if all of its OSDs are down.
-// The mgr then keeps its last state, and counts a stale PG that was clean as clean.
-func (s Stat) WhyStale() string {
-	if !slices.ContainsFunc(s.ByState, func(count Count) bool { return HasState(count.Name, "stale") }) {
-		return ""
-	}
-	return "some PGs are stale, so Ceph does not know where their data is; start the OSDs that are down, or see kubectl castellan health"
-}
-
 // LacksData reports whether objects are unfound, or PGs wait for an OSD that may have their latest writes.
 func (s Stat) LacksData() bool {
 	flags := []string{"down", "incomplete", "recovery_unfound", "backfill_unfound"}
@@ -169,6 +160,19 @@ func (c Client) Stat(ctx context.Context) (Stat, error) {
 		return Stat{}, &ceph.DecodeError{Prefix: cmd.Prefix, Err: errNotReady}
 	}
 	return reply.Summary, nil
+}
+
+// WhyStale returns why the statistics prove nothing about where data is, or "". A PG is stale if all of its OSDs are down.
+// The mgr then keeps its last state, and counts a stale PG that was clean as clean.
+func (c Client) WhyStale(ctx context.Context) string {
+	stat, err := c.Stat(ctx)
+	if err != nil {
+		return "cannot read the state of the PGs: " + err.Error()
+	}
+	if slices.ContainsFunc(stat.ByState, func(count Count) bool { return HasState(count.Name, "stale") }) {
+		return "some PGs are stale, so Ceph does not know where their data is; start the OSDs that are down, or see kubectl castellan health"
+	}
+	return ""
 }
 
 // Dump reads the state and placement of every PG. If the mgr is not ready it returns a

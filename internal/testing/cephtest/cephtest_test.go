@@ -745,8 +745,8 @@ func TestStalePGsMakeNoOSDSafe(t *testing.T) {
 		t.Errorf("with a stale PG: Safety = %+v, %v, want it unsafe for that reason", got, err)
 	}
 	c.Inject(Fault{Prefix: "pg stat", ReplyLost: true, Times: 1})
-	if got, err := osd.New(c).Safety(t.Context(), 1); err == nil || got.Safe {
-		t.Errorf("without the PGs: Safety = %+v, %v, want an error", got, err)
+	if got, err := osd.New(c).Safety(t.Context(), 1); err != nil || got.Safe {
+		t.Errorf("without the PGs: Safety = %+v, %v, want it unsafe", got, err)
 	}
 }
 

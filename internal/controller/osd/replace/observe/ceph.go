@@ -196,7 +196,7 @@ func (s *facts) readDrain(ctx context.Context, snapshot *view.View) {
 		}
 		s.readUsage(ctx, snapshot, model)
 		if s.In {
-			s.QueueReason = cmp.Or(snapshot.QueueReason(model, s.Saved, s.Remaining()), whyPGsProveNothing(ctx, snapshot))
+			s.QueueReason = cmp.Or(snapshot.QueueReason(model, s.Saved, s.Remaining()), pg.New(snapshot.Cluster.Ceph).WhyStale(ctx))
 		}
 		s.readRoom(model)
 	}
@@ -238,15 +238,6 @@ func (s *facts) readDrain(ctx context.Context, snapshot *view.View) {
 	overdue := s.Saved.Drain != nil && snapshot.Now.Sub(s.Saved.Drain.Since) > stuckAfter
 	s.DrainStalled = overdue && s.stalled(stat)
 	s.LacksData = stat.LacksData()
-}
-
-// whyPGsProveNothing returns why no drain may begin on the word of the PG statistics, or "".
-func whyPGsProveNothing(ctx context.Context, snapshot *view.View) string {
-	stat, err := pg.New(snapshot.Cluster.Ceph).Stat(ctx)
-	if err != nil {
-		return "cannot read the state of the PGs: " + err.Error()
-	}
-	return stat.WhyStale()
 }
 
 // shareOSDMap has one OSD fetch the latest OSD map for all. That OSD is in, so it is not the one whose disk may be failing.
