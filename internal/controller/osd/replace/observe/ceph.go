@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -195,7 +196,7 @@ func (s *facts) readDrain(ctx context.Context, snapshot *view.View) {
 		}
 		s.readUsage(ctx, snapshot, model)
 		if s.In {
-			s.QueueReason = snapshot.QueueReason(model, s.Saved, s.Remaining())
+			s.QueueReason = cmp.Or(snapshot.QueueReason(model, s.Saved, s.Remaining()), pg.New(snapshot.Cluster.Ceph).WhyStale(ctx))
 		}
 		s.readRoom(model)
 	}
