@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,15 +21,24 @@ const (
 
 	// deleteThem is the usual hint for blockers.
 	deleteThem = "delete them"
-	// copyOutFirst goes before a hint to delete blockers, if that would destroy data.
-	copyOutFirst = "copy out their data, which would be lost, and then "
+
+	// copyOutFirst and retainFirst go before a hint to delete blockers, if that would destroy data. They mention replicas,
+	// because mirroring and multisite repeat a deletion at the other site.
+	copyOutFirst = "copy out their data, which would be lost here and in any replica, and then "
+	retainFirst  = "copy out their data, which would be lost here and in any replica, or set the reclaim policy Retain, and then "
 )
 
-// kindsWithData are the kinds of blockers whose deletion destroys data.
-var kindsWithData = []string{"PVC", "deleted PVC", "subvolume", "ObjectBucketClaim", "bucket"}
+// keepingAdvice says how to keep the data of each kind of blocker whose deletion destroys data.
+var keepingAdvice = map[string]string{
+	"PVC":               retainFirst,
+	"ObjectBucketClaim": retainFirst,
+	"deleted PVC":       copyOutFirst,
+	"subvolume":         copyOutFirst,
+	"bucket":            copyOutFirst,
+}
 
 // Blockers collects what prevents a deletion. It has one entry per kind, such as "PVC shop/a, PVC shop/b". An entry must
-// begin with its kind, as those from Add do, to be recognized as one of kindsWithData.
+// begin with its kind, as those from Add do, to be recognized in keepingAdvice.
 type Blockers []string
 
 // Add adds the named blockers of one kind, such as "PersistentVolume" or "bucket".
@@ -46,31 +56,45 @@ func (b *Blockers) Add(kind string, names ...string) {
 // String lists the blockers.
 func (b Blockers) String() string { return strings.Join(b, "; ") }
 
-// holdData reports whether deleting one of the blockers destroys data.
-func (b Blockers) holdData() bool {
-	return slices.ContainsFunc(b, func(entry string) bool {
-		return slices.ContainsFunc(kindsWithData, func(kind string) bool { return strings.HasPrefix(entry, kind+" ") })
-	})
+// howToKeepData returns the advice for the first blocker that holds data. It is empty if none does.
+func (b Blockers) howToKeepData() string {
+	for _, entry := range b {
+		for kind, advice := range keepingAdvice {
+			if strings.HasPrefix(entry, kind+" ") {
+				return advice
+			}
+		}
+	}
+	return ""
 }
 
 // Wait returns the wait that blocks the deletion, or nil if there are no blockers. If the hint begins with "delete"
-// and a blocker holds data, the wait advises to copy the data out first. Any other hint must say itself how to keep data.
-func (b Blockers) Wait(hint string) *Wait {
+// and a blocker holds data, the wait first says how to keep the data. Any other hint must say that itself.
+func (b Blockers) Wait(hint string) *Wait { return b.wait(hint, b.howToKeepData()) }
+
+// WaitToLeave is Wait for blockers whose data another site is known to share. Copying the data out is no remedy then,
+// because the deletion would reach the copy that the user wants to keep. detach is the step after which it does not, such
+// as "remove the peer".
+func (b Blockers) WaitToLeave(detach string) *Wait {
+	return b.wait(deleteThem+" only after you "+detach+", or the other site loses their data too", "")
+}
+
+func (b Blockers) wait(hint, keepData string) *Wait {
 	if len(b) == 0 {
 		return nil
 	}
 
 	wait := Wait{
 		Reason: ReasonHasDependents, Message: blockersIntro + b.String(), Hint: hint,
-		For: 10 * time.Second, Blocked: true, BlocksDeletion: true, HoldsData: b.holdData(),
+		For: 10 * time.Second, Blocked: true, BlocksDeletion: true, KeepData: keepData,
 	}
 	return new(keepDataFirst(wait))
 }
 
-// keepDataFirst puts the advice to copy the data out before a hint to delete blockers that hold data.
+// keepDataFirst puts the advice on keeping the data before a hint to delete the blockers.
 func keepDataFirst(wait Wait) Wait {
-	if wait.HoldsData && strings.HasPrefix(wait.Hint, "delete ") {
-		wait.Hint = copyOutFirst + wait.Hint
+	if strings.HasPrefix(wait.Hint, "delete ") {
+		wait.Hint = wait.KeepData + wait.Hint
 	}
 	return wait
 }
@@ -100,14 +124,14 @@ func mergeBlockers(merged, other Wait) Wait {
 	}
 
 	merged.Message = join("; ", merged.Message, strings.TrimPrefix(other.Message, blockersIntro))
-	merged.HoldsData = merged.HoldsData || other.HoldsData
 
-	// The first hint is left out if the other one repeats it, with or without the advice to copy the data out.
-	if strings.HasPrefix(strings.TrimPrefix(other.Hint, copyOutFirst), strings.TrimPrefix(merged.Hint, copyOutFirst)) {
+	// The first hint is left out if the other one repeats it, with or without the advice on keeping the data.
+	if strings.HasPrefix(strings.TrimPrefix(other.Hint, other.KeepData), strings.TrimPrefix(merged.Hint, merged.KeepData)) {
 		merged.Hint = ""
 	}
 	merged.Hint = join("; ", merged.Hint, other.Hint)
 
+	merged.KeepData = cmp.Or(other.KeepData, merged.KeepData)
 	merged.Also = join("; ", merged.Also, other.Also)
 	merged.For = sooner(merged.For, other.For)
 	return keepDataFirst(merged)

@@ -34,7 +34,10 @@ func emptyConfigMap(name string) *corev1.ConfigMap {
 }
 
 func TestBlockersAdviseToKeepDataFirst(t *testing.T) {
-	const copyOut = "copy out their data, which would be lost, and then "
+	const copyOut = "copy out their data, which would be lost here and in any replica, and then "
+	const retain = "copy out their data, which would be lost here and in any replica, or set the reclaim policy Retain, and then "
+	const detach = "delete them only after you detach, or the other site loses their data too"
+	shared := kit.Blockers{"ObjectBucketClaim shop/bucket"}.WaitToLeave("detach")
 	wait := func(kind, hint string) *kit.Wait {
 		var blockers kit.Blockers
 		blockers.Add(kind, "shop/bucket")
@@ -49,14 +52,15 @@ func TestBlockersAdviseToKeepDataFirst(t *testing.T) {
 		want  string
 	}{
 		"no data":           {waits: []*kit.Wait{pool}, want: "delete them"},
-		"data":              {waits: []*kit.Wait{pvc}, want: copyOut + "delete them"},
+		"data":              {waits: []*kit.Wait{pvc}, want: retain + "delete them"},
 		"a subvolume":       {waits: []*kit.Wait{wait("subvolume", "delete them")}, want: copyOut + "delete them"},
 		"a longer hint":     {waits: []*kit.Wait{wait("bucket", "delete them, or force it")}, want: copyOut + "delete them, or force it"},
-		"other words":       {waits: []*kit.Wait{wait("PVC", "delete the volumes")}, want: copyOut + "delete the volumes"},
+		"other words":       {waits: []*kit.Wait{wait("PVC", "delete the volumes")}, want: retain + "delete the volumes"},
 		"another hint":      {waits: []*kit.Wait{wait("bucket", "link them")}, want: "link them"},
-		"data comes first":  {waits: []*kit.Wait{pvc, pool}, want: copyOut + "delete them"},
-		"data comes second": {waits: []*kit.Wait{pool, pvc}, want: copyOut + "delete them"},
-		"different hints":   {waits: []*kit.Wait{pool, wait("PVC", "retain them")}, want: copyOut + "delete them; retain them"},
+		"data comes first":  {waits: []*kit.Wait{pvc, pool}, want: retain + "delete them"},
+		"data comes second": {waits: []*kit.Wait{pool, pvc}, want: retain + "delete them"},
+		"different hints":   {waits: []*kit.Wait{pool, wait("PVC", "retain them")}, want: retain + "delete them; retain them"},
+		"shared data":       {waits: []*kit.Wait{pool, shared}, want: detach},
 	} {
 		var plan kit.Plan
 		for _, w := range c.waits {

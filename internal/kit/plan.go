@@ -251,8 +251,8 @@ type Wait struct {
 	// BlocksDeletion marks a wait of Teardown that names what prevents the deletion; see Blockers. kit
 	// then runs none of that plan's effects, and adds the dependents to the message.
 	BlocksDeletion bool
-	// HoldsData is true if deleting one of the blockers destroys data. Blockers.Wait sets it.
-	HoldsData bool
+	// KeepData says how to keep the data that deleting the blockers would destroy, if any. Blockers.Wait sets it.
+	KeepData string
 	// Also describes the other waits of the same reconcile. Plan.Await sets it.
 	Also string
 }
