@@ -92,6 +92,8 @@ type Connection struct {
 	// advertised name that is signed by one of them or by a system CA.
 	Trust              string
 	InsecureSkipVerify bool
+	// LeavesRealm means that the store is being deleted, and is the last one of a secondary zone.
+	LeavesRealm bool
 }
 
 // SecretName returns the name of the Secret that holds a store's Connection.
@@ -106,6 +108,9 @@ func (c Connection) Data() map[string][]byte {
 	if c.InsecureSkipVerify {
 		data["insecureSkipVerify"] = []byte("true")
 	}
+	if c.LeavesRealm {
+		data["leavesRealm"] = []byte("true")
+	}
 	return data
 }
 
@@ -117,6 +122,7 @@ func ParseConnection(data map[string][]byte) Connection {
 		SecretKey:          ceph.NewSecret(string(data["secretKey"])),
 		Trust:              string(data["ca.crt"]),
 		InsecureSkipVerify: string(data["insecureSkipVerify"]) == "true",
+		LeavesRealm:        string(data["leavesRealm"]) == "true",
 	}
 }
 
@@ -134,13 +140,13 @@ type Store struct {
 	opener     *Opener
 }
 
-// Destroyed reports whether nothing needs to be removed from the store, because its cluster is nil
-// or is being deleted with all data.
-func (s *Store) Destroyed(cluster *cephv1.CephCluster) bool {
+// NeedsNoCleanup reports whether deleted users, accounts and topics are to be left in the store. That is so if its cluster is
+// nil or is being deleted with all data. It is also so if the store leaves its realm, whose other zones would lose them too.
+func (s *Store) NeedsNoCleanup(cluster *cephv1.CephCluster) bool {
 	if s.Object.Spec.IsExternal() {
 		return false
 	}
-	if cluster == nil {
+	if cluster == nil || s.connection.LeavesRealm {
 		return true
 	}
 	return !cluster.DeletionTimestamp.IsZero() && cluster.Spec.CleanupPolicy.HasDataDirCleanPolicy()

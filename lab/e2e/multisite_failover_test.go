@@ -180,7 +180,12 @@ func (f failoverLab) silentStop(t *testing.T) {
 func (f failoverLab) remove(t *testing.T) {
 	f.sites.run(t, guide.Multisite.Command(t, "zonegroup remove"), guide.Multisite.Command(t, "period update"))
 	f.sh(t, `admin west period get | jq -c '[.period_map.zonegroups[].zones[].name]'; check $west`, `["west"]`)
-	f.sites.run(t, guide.Multisite.Command(t, "delete -f"))
+
+	// The master no longer copies from east, so east's store waits until the zone's deletion is forced.
+	store := cephObject{f.second, t, "CephObjectStore", "east"}
+	store.kubectl("delete", "--wait=false")
+	store.expect("DeletionIsBlocked", "may have objects that master zone west lacks")
+	f.sites.run(t, guide.Multisite.Command(t, "force-deletion"), guide.Multisite.Command(t, "delete -f")+" --ignore-not-found")
 
 	// The example keeps the zone's pools, with which no later test could join.
 	f.second.toolboxScript(t, `for pool in $(ceph osd pool ls | grep ^east.rgw); do ceph osd pool rm $pool $pool --yes-i-really-really-mean-it; echo $pool; done`,

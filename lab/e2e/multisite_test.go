@@ -133,6 +133,7 @@ rados -p west.rgw.buckets.data ls | grep shadow | xargs rados -p west.rgw.bucket
 		o.kubectl("delete", "--wait=false")
 	}
 	west[store].expect("DeletionIsBlocked", "zone east")
+	east[store].delete() // it goes once west has its objects
 	east[zone].expect("DeletionIsBlocked", "bucket replicated")
 	east[zone].kubectl("annotate", "rook.io/force-deletion=true")
 	east[realm].delete()

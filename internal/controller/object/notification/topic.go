@@ -219,7 +219,7 @@ func openStore(ctx context.Context, reader access.Reader, stores *objectstore.Op
 	if err != nil {
 		return nil, err
 	}
-	if store.Destroyed(cluster) {
+	if store.NeedsNoCleanup(cluster) {
 		return nil, nil
 	}
 	return store, nil

@@ -26,6 +26,12 @@ import (
 // membership is the observed state of a store in a CephObjectZone.
 type membership struct {
 	zone *cephv1.CephObjectZone
+	// copiedUntil is zoneProgress.CopiedUntil.
+	copiedUntil time.Time
+	// zoneForced means that the CephObjectZone has names.ForceDeletionAnnotation, which covers its stores.
+	zoneForced bool
+	// leavesRealm means that the store is being deleted, and is the last one of a secondary zone.
+	leavesRealm bool
 	// stepDownWait is set while a failover keeps the gateways stopped.
 	stepDownWait *kit.Wait
 	// zoneWait is why the store cannot serve the zone, or nil.
@@ -71,6 +77,8 @@ func (c *controller) observeSite(ctx context.Context, observed *state) error {
 	}
 
 	observed.zone = zone
+	observed.zoneForced = child.Forced(zone)
+	observed.copiedUntil = progress.CopiedUntil
 	observed.site = progress.Site
 	observed.Zone = spec.Zone{Site: progress.Site, CustomEndpoints: zone.Spec.CustomEndpoints, RestartedAt: observed.syncRestart(progress.Stall)}
 	return err
@@ -116,8 +124,8 @@ func observeMembership(ctx context.Context, observed *state, cluster access.Clus
 	return nil
 }
 
-// observeLastGateways adds the blockers for deleting the last store of a zone: the zones whose master it is, and buckets that
-// no other zone serves. Deleting the store deletes no data in any case.
+// observeLastGateways finds what blocks the deletion of the last store of a zone: the zones whose master it is, and objects that
+// no other zone has. Deleting the store deletes no data, but other zones can copy only from running gateways.
 func (s *state) observeLastGateways(ctx context.Context, commander ceph.Commander) error {
 	neverServed := s.deployment == nil && !hasRun(s.Store)
 	keepsServing := func(other *cephv1.CephObjectStore) bool {
@@ -128,12 +136,14 @@ func (s *state) observeLastGateways(ctx context.Context, commander ceph.Commande
 	}
 
 	// The followers need a gateway of their master zone. Forcing the deletion does not override that.
-	s.contents.blockers.Add("zone", s.realm.Followers()...)
+	s.contents.followers = s.realm.Followers()
+	s.leavesRealm = s.secondary()
 
-	if len(s.realm.Committed().List("zones")) > 1 || child.Forced(s.Store) {
+	copied := s.sharesBuckets() && !s.copiedUntil.Before(s.Store.DeletionTimestamp.Time)
+	if copied || child.Forced(s.Store) || s.zoneForced {
 		return nil
 	}
-	return s.addBucketBlockers(ctx, commander, rgw.Location(s.realm.Zone.Text("domain_root")))
+	return s.observeLastCopies(ctx, commander)
 }
 
 // applyRecordedZones overwrites spec.zone.name in the copies in s.stores with the zone that each store really serves. The two

@@ -236,7 +236,7 @@ func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster
 	if len(observed.joinedZones) > 0 {
 		var zones kit.Blockers
 		zones.Add("CephObjectZone", observed.joinedZones...)
-		return kit.Plan{Wait: zones.Wait("delete them, which gives up the objects that no other site has copied: docs/guides/object-multisite.md#remove-a-zone")}
+		return kit.Plan{Wait: zones.Wait("remove them from the realm: docs/guides/object-multisite.md#remove-a-zone")}
 	}
 
 	if !observed.hasLocalZone {

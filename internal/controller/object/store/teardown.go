@@ -103,6 +103,10 @@ func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObje
 type contents struct {
 	// blockers are the buckets, zones and resources that must go first.
 	blockers kit.Blockers
+	// followers are the zones that need this one as their master.
+	followers []string
+	// uncopied means that the zone may have objects that the master of its zone group lacks.
+	uncopied bool
 	// unknownData are the locations that hold objects although the zone lists no buckets. They block the deletion too.
 	unknownData []string
 	// purge are the next objects to delete from the store's namespaces of shared pools.
@@ -118,18 +122,24 @@ func (s state) gatewaysStopped() bool {
 	})
 }
 
-// addBucketBlockers adds the buckets that are listed at root to the blockers.
-func (s *storage) addBucketBlockers(ctx context.Context, commander ceph.Commander, root rgw.Location) error {
+// listBuckets returns a sample of the buckets that are listed at root.
+func (s storage) listBuckets(ctx context.Context, commander ceph.Commander, root rgw.Location) ([]string, error) {
 	if !s.poolExists(root.Pool()) {
-		return nil
+		return nil, nil
 	}
 
 	names, err := rgw.Buckets(ctx, commander, root, bucketSample)
 	if err != nil {
-		return fmt.Errorf("listing the buckets: %w", err)
+		return nil, fmt.Errorf("listing the buckets: %w", err)
 	}
+	return names, nil
+}
+
+// addBucketBlockers adds the buckets that are listed at root to the blockers.
+func (s *storage) addBucketBlockers(ctx context.Context, commander ceph.Commander, root rgw.Location) error {
+	names, err := s.listBuckets(ctx, commander, root)
 	s.contents.blockers.Add("bucket", names...)
-	return nil
+	return err
 }
 
 // observeContents fills observed.contents for a store that is being deleted. It looks for objects to delete only once nothing
@@ -335,15 +345,27 @@ func (*controller) Teardown(store *cephv1.CephObjectStore, cluster access.Cluste
 // deletionBlocker returns why the store cannot be deleted yet, or nil.
 func (s state) deletionBlocker() *kit.Wait {
 	found := s.contents
-	switch {
-	case len(found.blockers) > 0:
-		return found.blockers.Wait("copy out the objects that you still need, and then delete those claims, buckets and users")
-	case len(found.unknownData) > 0:
-		return &kit.Wait{Reason: ReasonUnknownData, Blocked: true, BlocksDeletion: true, For: time.Minute,
-			Message: "the store's metadata may be lost: it lists no buckets, but there are objects in " + kit.Few(found.unknownData),
-			Hint:    "set spec.preservePoolsOnDelete to delete the store and keep them"}
+
+	report := kit.Plan{Wait: found.blockers.Wait("delete them")}
+	if s.realm != nil && s.sharesBuckets() {
+		report.Wait = found.blockers.WaitToLeave(s.detachHint())
 	}
-	return nil
+	report.Await(s.awaitOtherZones("stop writing to the zone, and fix what the condition Synced of the CephObjectZone reports"))
+
+	if len(found.unknownData) > 0 {
+		report.Await(&kit.Wait{Reason: ReasonUnknownData, Blocked: true, BlocksDeletion: true, For: time.Minute,
+			Message: "the store's metadata may be lost: it lists no buckets, but there are objects in " + kit.Few(found.unknownData),
+			Hint:    "set spec.preservePoolsOnDelete to delete the store and keep them"})
+	}
+	return report.Wait
+}
+
+// detachHint returns the step after which deleting the store's blockers leaves the buckets of other zones alone.
+func (s state) detachHint() string {
+	if s.isZoneMember() {
+		return "set spec.reclaimPolicy to Retain in the ObjectBucket of each claim" // only claims are listed
+	}
+	return "remove the other zones from the store's realm: docs/guides/object-multisite.md#remove-a-zone"
 }
 
 // nextDeletion returns the next destructive step. The zone outlives the data, because it says where

@@ -60,6 +60,9 @@ type zoneProgress struct {
 	Adopted string `json:"adoptedVersion,omitempty"`
 	// Stall limits the restarts for a stalled metadata sync.
 	Stall syncStall `json:"stall,omitzero"`
+	// CopiedUntil is when the zone's last store was deleted, once the master of the zone group has all objects from before
+	// that. It is zero until then. Only gateways can measure this, so it is recorded for the time after they have stopped.
+	CopiedUntil time.Time `json:"copiedUntil,omitzero"`
 }
 
 // Values of zoneProgress.State.
@@ -126,6 +129,8 @@ type zoneState struct {
 	systemUser *rgw.User
 	rotation   rotation
 	sync       syncMeasurement
+	// copiedUntil is the next value of zoneProgress.CopiedUntil.
+	copiedUntil time.Time
 	// contacts are the other zones that this reconcile has tried to reach, by name.
 	contacts map[string]contact
 }
@@ -157,7 +162,7 @@ func (s zoneState) recordObject(progress zoneProgress) *corev1.ConfigMap {
 
 // save returns the action that stores the record with the given state.
 func (s zoneState) save(state string) kit.Action {
-	progress := zoneProgress{Site: s.site, ID: cmp.Or(s.realm.Zone.Text("id"), s.record.ID), State: state, Stall: s.nextStall()}
+	progress := zoneProgress{Site: s.site, ID: cmp.Or(s.realm.Zone.Text("id"), s.record.ID), State: state, Stall: s.nextStall(), CopiedUntil: s.copiedUntil}
 	if s.unchangedSinceAdoption() {
 		progress.Adopted = s.specVersion()
 	}
@@ -187,6 +192,7 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	}
 	observed.site = observed.record.Site
 	observed.want = zone.Spec
+	observed.copiedUntil = observed.record.CopiedUntil
 	observed.contacts = map[string]contact{}
 
 	// A deletion destroys data, so it must not rely on a stale cache.
@@ -228,7 +234,7 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	// A zone that is leaving needs only what its deletion needs. A deleted zone that still has stores is kept up as usual, and
 	// also reports the buckets that will block it.
 	type step func(context.Context, *zoneState, ceph.Commander) error
-	steps := []step{c.observeJoin, observeZone, c.observeMaster, c.observeRotation, c.observeSync}
+	steps := []step{c.observeJoin, observeZone, c.observeMaster, c.observeRotation, c.observeSync, c.observeCopied}
 	if observed.leaving() {
 		steps = []step{observeZoneBuckets, observeZoneContents, c.observeMaster}
 	} else if observed.deleting() {

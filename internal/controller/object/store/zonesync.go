@@ -95,12 +95,20 @@ func (s zoneState) flows() (all []flow) {
 	return all
 }
 
+// isDataToMaster reports whether the flow copies this zone's objects to the master of its zone group.
+func (s zoneState) isDataToMaster(f flow) bool {
+	return f.outgoing && f.peer.Text("id") == s.realm.Committed().Text("master_zone")
+}
+
 // syncMeasurement is how far the zone and its peers lag behind each other. It has no reason if the zone has no peers.
 type syncMeasurement struct {
 	// reason is the worst of all flows.
 	reason   string
 	messages []string
 	metadata metadataState
+	// masterHasUntil is the time up to which the master of the zone group has this zone's objects. It is zero unless that
+	// copy is current.
+	masterHasUntil time.Time
 }
 
 // add records the result of a flow. The flows of a zone that does not answer have the same message, which is kept once.
@@ -113,15 +121,15 @@ func (m *syncMeasurement) add(reason, message string) {
 	}
 }
 
-// observeSync measures all flows. The result is reused for up to half of syncInterval, unless the period changes, or a local
-// gateway becomes available or unavailable.
+// observeSync measures all flows. The result is reused for up to half of syncInterval, unless the period changes, a local
+// gateway becomes available or unavailable, or the last store is deleted.
 func (c *zoneController) observeSync(ctx context.Context, observed *zoneState, commander ceph.Commander) (err error) {
 	if !observed.inUse() || len(observed.flows()) == 0 {
 		return nil
 	}
 
 	local, localErr := c.localGateway(ctx, observed)
-	inputs := []any{kit.Now(ctx).Truncate(syncInterval / 2).Unix(), observed.realm.Period, localErr == nil}
+	inputs := []any{kit.Now(ctx).Truncate(syncInterval / 2).Unix(), observed.realm.Period, localErr == nil, observed.lastStoreDeletedAt().Unix()}
 	observed.sync, err = kit.Memo(ctx, "sync", inputs, func() (measured syncMeasurement, err error) {
 		if localErr != nil {
 			measured.add(ReasonSyncUnknown, localErr.Error())
@@ -139,6 +147,9 @@ func (c *zoneController) observeSync(ctx context.Context, observed *zoneState, c
 			reason, text := describeProgress(progress, err, kit.Now(ctx))
 			if syncFlow.log == "metadata" && !syncFlow.outgoing {
 				measured.metadata = metadataStateOf(reason, err)
+			}
+			if reason == ReasonCaughtUp && observed.isDataToMaster(syncFlow) {
+				measured.masterHasUntil = cmp.Or(progress.Oldest, observed.now)
 			}
 			if syncFlow.outgoing && (reason == ReasonBehind || reason == copies.ReasonNeverCopied) {
 				reason = copies.ReasonPeerBehind

@@ -20,20 +20,24 @@ func (s zoneState) leaving() bool { return s.deleting() && len(s.memberStores())
 // hasNothingInCeph reports whether the CephObjectZone has neither a record nor a zone in Ceph.
 func (s zoneState) hasNothingInCeph() bool { return !s.recorded && s.realm.Zone == nil }
 
-// observeZoneBuckets lists the buckets that block the deletion. They block if their pools or namespaces would be deleted,
-// even in a replica, because nothing proves that the peers have every object. They also block in the last zone of a
-// group, because preserved buckets are of no use without their zone group.
+// observeZoneBuckets finds the zones and the buckets that block the deletion. Buckets block if their pools or namespaces would
+// be deleted, even in a replica, because a sync policy or a failed transfer may have left objects out. Preserved buckets block
+// unless the master has their objects, because they are of no use outside their zone group.
 func observeZoneBuckets(ctx context.Context, observed *zoneState, commander ceph.Commander) error {
 	observed.contents.blockers = nil // drop the buckets that observeJoin has listed
+	observed.contents.followers = observed.realm.Followers()
 
 	destroysData := len(observed.poolsToDelete())+len(observed.namespacesToDelete()) > 0
-	lastZone := len(observed.realm.Committed().List("zones")) == 1
-	losesBuckets := destroysData || lastZone
-	if observed.hasNothingInCeph() || !losesBuckets || child.Forced(observed.zone) {
+	copied := observed.sharesBuckets() && !observed.copiedUntil.IsZero()
+	switch {
+	case observed.hasNothingInCeph() || child.Forced(observed.zone):
+		return nil
+	case destroysData:
+		return observed.addBucketBlockers(ctx, commander, rgw.Location(observed.realm.Zone.Text("domain_root")))
+	case copied || observed.realm.Committed() == nil:
 		return nil
 	}
-
-	return observed.addBucketBlockers(ctx, commander, rgw.Location(observed.realm.Zone.Text("domain_root")))
+	return observed.observeLastCopies(ctx, commander)
 }
 
 // observeZoneContents looks for unlisted data and for the objects to delete next, once nothing else blocks the deletion.
@@ -101,7 +105,7 @@ func (s zoneState) awaitStores() *kit.Wait {
 
 	var stores kit.Blockers
 	stores.Add("CephObjectStore", names...)
-	return stores.Wait("delete the stores")
+	return stores.Wait("remove the stores, which keeps the zone's data")
 }
 
 // deletionBlocker returns why the zone cannot be deleted yet, or nil.
@@ -109,18 +113,15 @@ func (s zoneState) deletionBlocker() *kit.Wait {
 	const force = "annotate the zone with " + names.ForceDeletionAnnotation + "=true to give up the data in this zone"
 	const lastCopy = "no other zone has these buckets, so "
 
-	var followers kit.Blockers
-	followers.Add("zone", s.realm.Followers()...)
 	report := kit.Plan{Wait: s.awaitStores()}
-	report.Await(followers.Wait("keep the other zones by making one of them the master: docs/guides/object-multisite.md#fail-over; " +
-		"deleting them gives up the objects that only they have"))
+	report.Await(s.awaitOtherZones("let a store of the zone run until the condition Synced is true, and then remove it"))
 
 	// The cases choose only the remedy. Peers come first, because there the usual advice to delete the buckets would destroy
 	// the data of every zone.
 	buckets := s.contents.blockers
 	switch {
 	case len(s.realm.Peers(s.site.Zone)) > 0:
-		report.Await(buckets.Wait("keep this zone's copy with spec.preservePoolsOnDelete, or wait until the other zones have caught up and " + force +
+		report.Await(buckets.Wait("keep this zone's copy with spec.preservePoolsOnDelete, or wait until the zone has no store left and then " + force +
 			"; do not delete the buckets, which would delete them in all zones"))
 	case s.leaving():
 		report.Await(buckets.Wait(lastCopy + "create a store to copy them out and delete them, or " + force))

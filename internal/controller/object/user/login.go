@@ -84,7 +84,7 @@ func (b base[T]) options(list client.ObjectList) kit.Options {
 }
 
 // open opens the object's store. During a deletion it returns nil if the store or its cluster is
-// gone, or is being destroyed with all data.
+// gone, or if the store needs no cleanup.
 func (b base[T]) open(ctx context.Context, obj T, cluster access.Cluster) (*objectstore.Store, error) {
 	key := b.storeOf(obj)
 	store, err := b.stores.Open(ctx, key)
@@ -98,7 +98,7 @@ func (b base[T]) open(ctx context.Context, obj T, cluster access.Cluster) (*obje
 	if err != nil {
 		return store, err
 	}
-	if key.Namespace == child.ClusterNamespace(obj) && store.Destroyed(cluster.Object) {
+	if key.Namespace == child.ClusterNamespace(obj) && store.NeedsNoCleanup(cluster.Object) {
 		return nil, nil
 	}
 	return store, nil
