@@ -10,6 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
@@ -22,6 +23,8 @@ const purgeBatch = 100
 type groupContents struct {
 	consumers  consumers.List
 	subvolumes []string
+	// mirrored are the mirrored directories in or above a group that has subvolumes.
+	mirrored []string
 	// snapshots and incomplete are keyed by subvolume, and cover the next purgeBatch subvolumes of a forced deletion.
 	// snapshots has the names of a subvolume's snapshots, and incomplete is true for a clone that has not finished.
 	snapshots  map[string][]string
@@ -41,6 +44,14 @@ func (c *groupController) readContents(ctx context.Context, obj *group, cluster 
 	observed.subvolumes, err = groupOf(obj).Subvolumes(ctx, cluster.Ceph)
 	if err != nil {
 		return err
+	}
+
+	if observed.parent != nil && len(observed.subvolumes) > 0 && len(peersOf(observed.fs)) > 0 {
+		all, err := fs.StoredDirectories(ctx, cluster.Objects, observed.parent.MetadataPoolName())
+		if err != nil {
+			return err
+		}
+		observed.mirrored = slices.DeleteFunc(all, func(dir string) bool { return !fs.Nested(dir, "/volumes/"+obj.GroupName()) })
 	}
 
 	if !child.Forced(obj) || len(observed.consumers) > 0 {
@@ -102,6 +113,12 @@ func (*groupController) Teardown(obj *group, _ access.Cluster, observed groupSta
 		blockers = append(blockers, subvolumeBlockers(observed.subvolumes, observed.consumers)...)
 	}
 	plan := kit.Plan{Wait: blockers.Wait("delete them, and the snapshots of the volumes")}
+
+	// A snapshot that is deleted here is deleted at the peer too, so not even force removes mirrored subvolumes.
+	if !leavesCephAlone && len(observed.mirrored) > 0 {
+		blockers.Add("mirrored directory", observed.mirrored...)
+		plan.Wait = blockers.WaitToLeave("remove those directories from spec.mirroring of the CephFilesystem")
+	}
 
 	// The subvolumes are listed only while the filesystem serves. Until then, an empty list does not mean an empty group.
 	if !leavesCephAlone && !observed.fs.MDSMap.Serving() {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -38,6 +39,7 @@ const (
 	ReasonNoMirrorDaemon  = "MirrorDaemonNotRunning"
 	ReasonNoDirectories   = "NoDirectories"
 	ReasonSyncFailed      = "SyncFailed"
+	ReasonNotCopied       = "FilesNotCopied"
 )
 
 // ReasonNoPeer is a reason of the condition MirroringHealthy, besides those of package copies.
@@ -267,7 +269,27 @@ func (c *mirroring) Teardown(filesystem *cephv1.CephFilesystem, cluster access.C
 		return kit.Plan{Wait: waiting(ReasonOffline, "filesystem %s is being deleted", filesystem.Name)}
 	}
 
+	if wait := observed.awaitLastCopy(filesystem); wait != nil {
+		return kit.Plan{Wait: wait, Conditions: []kit.Condition{observed.healthCondition(false)}}
+	}
 	return c.Plan(filesystem, cluster, observed)
+}
+
+// awaitLastCopy returns a wait if the spec of a deleted filesystem drops a peer or a directory whose copy is not current. The
+// files here are about to be deleted, so the mirroring must go on until the peer has them.
+func (s *mirrorState) awaitLastCopy(filesystem *cephv1.CephFilesystem) *kit.Wait {
+	dropsCopy := len(s.declared) < len(s.record.Peers) || !sets.New(s.desired.Directories...).HasAll(s.record.Directories...)
+	if !dropsCopy || len(s.record.Peers) == 0 || filesystem.PreservedOnDelete() || child.Forced(filesystem) {
+		return nil
+	}
+
+	health := s.healthCondition(false)
+	if health.Status == metav1.ConditionTrue || len(s.directories) == 0 {
+		return nil
+	}
+	return child.Blocked(ReasonNotCopied, "spec.mirroring: the peer stays, because it may lack files of this deleted filesystem",
+		"keep a CephFilesystemMirror running, and fix what the condition "+names.ConditionMirroringHealthy+" reports; "+
+			"or annotate the CephFilesystem with "+names.ForceDeletionAnnotation+"=true to stop copying")
 }
 
 // planChanges applies the difference between the spec and Ceph.

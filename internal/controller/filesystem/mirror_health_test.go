@@ -63,13 +63,15 @@ func TestDirectoriesAreJudgedByAge(t *testing.T) {
 	}
 }
 
+// copied makes the daemon report that peer b has a snapshot of /a that was taken some time ago.
+func copied(ago time.Duration) kittest.Act {
+	name := kittest.Epoch().Add(-ago).Format(fs.ScheduledName)
+	return putObject(fs.ProgressObject("myfs-metadata"), `{"uuid-b":{"/a":{"state":"idle","last_synced_snap":{"name":"`+name+`"}}}}`)
+}
+
 // A copy that is too old shows in MirroringHealthy alone: MirroringReady and Ready stay true.
 func TestOldCopyLeavesTheFilesystemReady(t *testing.T) {
 	cephFS := myfs(mirrors("/a", "1h", "24h"))
-	copied := func(ago time.Duration) kittest.Act {
-		name := kittest.Epoch().Add(-ago).Format(fs.ScheduledName)
-		return putObject(fs.ProgressObject("myfs-metadata"), `{"uuid-b":{"/a":{"state":"idle","last_synced_snap":{"name":"`+name+`"}}}}`)
-	}
 	healthIs := func(reason string, words ...string) kittest.Act {
 		return childtest.Expect(cephFS, names.ConditionMirroringHealthy, reason, words...)
 	}
@@ -92,5 +94,52 @@ func TestOldCopyLeavesTheFilesystemReady(t *testing.T) {
 
 		childtest.Edit(cephFS, func(f *filesystem) { f.Spec.StatusCheck.Mirror.Disabled = true }),
 		healthIs(copies.ReasonNotChecked),
+	)
+}
+
+// The peer is what a user relies on when deleting the primary's files, so it goes only once it has them.
+func TestPeerOfADeletedFilesystemStaysUntilItHasTheFiles(t *testing.T) {
+	cephFS := myfs(mirrors("/a", "1h", "24h", "b"))
+	for name, release := range map[string]kittest.Act{
+		"caught up": copied(0),
+		"forced":    childtest.Edit(cephFS, func(f *filesystem) { f.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"} }),
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t,
+				childtest.Create(secretOf("b", token("b", reachableMon(t)))),
+				childtest.Create(cephFS),
+				daemonRuns(),
+				write("/a/file"),
+				copied(3*time.Hour),
+				childtest.Delete(cephFS),
+				deletionBlocked(cephFS, "mirroring peer", "only after you remove the peer"),
+
+				childtest.Edit(cephFS, unmirror),
+				mirroringIs(ReasonNotCopied),
+				mirrorHas("peers=[backup@b]", "dirs=[/a]"),
+
+				release,
+				mirrorHas("peers=[]"),
+				deletionBlocked(cephFS, "file /a"),
+			)
+		})
+	}
+}
+
+// Purging the subvolumes would delete their snapshots at the peer too.
+func TestMirroredGroupIsNotPurged(t *testing.T) {
+	cephFS := myfs(mirrors("/volumes/tenant/v", "1h", "24h", "b"))
+	tenantGroup := tenant(func(g *group) { g.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"} })
+	play(t,
+		childtest.Create(secretOf("b", token("b", reachableMon(t)))),
+		childtest.Create(cephFS),
+		childtest.Create(tenantGroup),
+		write("/volumes/tenant/v/.snap/s/data"),
+		childtest.Delete(tenantGroup),
+		deletionBlocked(tenantGroup, "mirrored directory /volumes/tenant/v"),
+		sent("fs subvolume snapshot rm", 0),
+
+		childtest.Edit(cephFS, mirrors("/a", "1h", "24h", "b")),
+		childtest.Gone(tenantGroup),
 	)
 }

@@ -95,14 +95,11 @@ func (c *controller) deletionBlocker(ctx context.Context, filesystem *cephv1.Cep
 	users, findErr := child.Consumers(c.reader, cluster).Find(ctx, places...)
 	found := users.Blockers()
 
-	hint := deletionHint(filesystem, users)
+	var peers []string
 	current, err := fs.New(cluster.Ceph).Get(ctx, filesystem.Name)
 	if !filesystem.PreservedOnDelete() && err == nil {
-		peers := peerNames(&current)
+		peers = peerNames(&current)
 		found.Add("mirroring peer", peers...)
-		if len(peers) > 0 {
-			hint += "; to keep the peer's copy, remove the peer from spec.mirroring first, because snapshots that you delete here are deleted there too"
-		}
 		err = findData(ctx, filesystem, cluster, current.MDSMap, users, &found)
 	}
 
@@ -114,7 +111,10 @@ func (c *controller) deletionBlocker(ctx context.Context, filesystem *cephv1.Cep
 
 	// A failed query is reported together with the blockers that were found. BlocksDeletion makes kit keep the daemons running
 	// meanwhile.
-	report := kit.Plan{Wait: found.Wait(hint)}
+	report := kit.Plan{Wait: found.Wait(deletionHint(filesystem, users))}
+	if len(peers) > 0 {
+		report.Wait = found.WaitToLeave("remove the peer from spec.mirroring and it is no longer listed here")
+	}
 	report.Await(mounts.Wait("stop the clients"))
 	if err := errors.Join(findErr, err); err != nil {
 		failed := checkFailed("whether the filesystem is in use", err)
