@@ -56,6 +56,11 @@ const (
 	// +on=CephCluster +setBy=user +see=operations/restore-without-backup.md#start-an-empty-cluster-instead
 	StartEmptyAnnotation = Prefix + "start-empty"
 
+	// OwnKeyBackupsAnnotation lets the keys of encrypted OSDs rotate without a KMS and without scheduled backups, if it is
+	// "true". It says that another tool backs up their Secrets every day.
+	// +on=CephCluster +setBy=user +see=guides/osd-encryption.md#rotation
+	OwnKeyBackupsAnnotation = Prefix + "own-key-backups"
+
 	// SkipCleanupAnnotation lists permanently lost hosts, separated by commas, to exclude from cleanup. Their data is
 	// left in place.
 	// +on=CephCluster +setBy=user

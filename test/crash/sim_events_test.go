@@ -61,8 +61,10 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 		})
 	},
 	"rotate LUKS keys": func(s *simulation, _ int) error {
-		return s.changeSpec("rotate LUKS keys daily", func(c *cephv1.ClusterSpec) {
-			c.Security.KeyRotation = cephv1.KeyRotationSpec{Enabled: true, Schedule: "@daily"}
+		s.logf("rotate LUKS keys daily")
+		return s.editCluster(s.ctx, func(cl *cephv1.CephCluster) {
+			cl.Annotations = with(cl.Annotations, names.OwnKeyBackupsAnnotation, "true")
+			cl.Spec.Security.KeyRotation = cephv1.KeyRotationSpec{Enabled: true, Schedule: "@daily"}
 		})
 	},
 	"remove failed OSDs": func(s *simulation, _ int) error {

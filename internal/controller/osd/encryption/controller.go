@@ -6,7 +6,7 @@
 // deleted: see kms.Store.
 //
 // The replaced key opens the volumes until the next rotation, which waits for rotationInterval. So a
-// backup of the Secret works for at least that long.
+// backup of the Secret works for at least that long. Without a KMS, that rotation also waits for a newer backup.
 //
 // Terms used in this package:
 //   - The record is a field of the Secret that says where the key is stored (osdkey.Record).

@@ -31,6 +31,7 @@ const (
 	reasonRefused     = "KMSChangeRefused"
 	reasonSecret      = "KeySecretDamaged"
 	reasonRotation    = "KeyRotationBlocked"
+	reasonNoBackup    = "KeyNotBackedUp"
 	reasonExpiring    = "CredentialExpiring"
 	reasonTesting     = "TestingKMSChange"
 )
@@ -41,7 +42,8 @@ const reasonRestored = "RestoredFromBackup"
 
 // bySeverity orders the problems of a reconcile.
 var bySeverity = []string{
-	reasonRejected, reasonNotFound, reasonChanged, reasonUnavailable, reasonSecret, reasonRefused, reasonRotation, reasonCheck, reasonExpiring, reasonTesting,
+	reasonRejected, reasonNotFound, reasonChanged, reasonUnavailable, reasonSecret, reasonRefused, reasonRotation, reasonCheck, reasonExpiring,
+	reasonNoBackup, reasonTesting,
 }
 
 // keyRecoveryHint returns the advice for running OSDs that could not start again. restore says how to get their keys back,
@@ -62,6 +64,8 @@ var hints = map[string]string{
 	reasonRejected: keyRecoveryHint("save the stored key and put in the one from a newer backup") + "; see " + names.DocsURL + "guides/osd-encryption.md",
 	reasonRefused: "the previous settings stay in use; revert the change, or copy the keys and let the operator and the OSDs read them; " +
 		"see " + names.DocsURL + "guides/osd-encryption.md",
+	reasonNoBackup: "set spec.backup so that the condition BackupCurrent is true; if another tool backs up the keys' Secrets every day, " +
+		"annotate the CephCluster with " + names.OwnKeyBackupsAnnotation + "=true",
 	reasonExpiring: "renew it, or put a new one in its Secret; no encrypted OSD can start without it",
 }
 

@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/robfig/cron/v3"
+	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -89,6 +91,9 @@ func (p *planner) beginRotation(key *key) kit.Action {
 	case key.hasRookPod():
 		p.report(key, reasonRotation, rookPodMessage)
 		return nil
+	case p.revokesBackedUpKey(record):
+		p.report(key, reasonNoBackup, "its rotation waits, because it would revoke a key that may be the only one in any backup")
+		return nil
 	case p.rotating || !key.running() || !p.followsSpec(key):
 		return nil // it waits for its turn, its OSD or the new KMS settings
 	}
@@ -96,6 +101,20 @@ func (p *planner) beginRotation(key *key) kit.Action {
 	// The keys that are planned after this one in the same reconcile must wait for their turn too.
 	p.rotating = true
 	return p.change(key, record, "rotating", nameNext)
+}
+
+// revokesBackedUpKey reports whether the next rotation may leave no backup that opens the volumes. A rotation revokes the key
+// that the previous rotation replaced, so a backup from after the previous rotation is needed. A KMS keeps all keys, and any
+// backup leads to them.
+func (p *planner) revokesBackedUpKey(record osdkey.Record) bool {
+	if record.KMS.Provider() != kms.Secrets || record.Rotated.IsZero() || p.cluster.Annotations[names.OwnKeyBackupsAnnotation] == "true" {
+		return false
+	}
+
+	// The condition may be left from before a downtime of the operator. Its message names the latest backup, and
+	// LastHeartbeatTime changes with the message.
+	backup := cephv1.FindCondition(p.cluster.Status.Conditions, names.ConditionBackupCurrent)
+	return backup == nil || backup.Status != corev1.ConditionTrue || !backup.LastHeartbeatTime.After(record.Rotated)
 }
 
 // installNextKey runs the rotation Job until it succeeds.

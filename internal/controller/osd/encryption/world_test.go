@@ -150,6 +150,7 @@ func scenario(provider string, acts ...func(*world)) kittest.Scenario {
 		w.must(errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)))
 		cl.Finalizers, cl.Spec.Security.KeyManagementService = []string{"example.com/hold"}, settingsOf(provider)
 		cl.Spec.Storage.StorageClassDeviceSets = []cephv1.StorageClassDeviceSet{{Name: "set1", Encrypted: true}}
+		cl.Annotations = map[string]string{names.OwnKeyBackupsAnnotation: "true"}
 		cl.Status.CephVersion = &cephv1.ClusterVersion{Version: "20.2.4-0"}
 		var err error
 		w.store, err = kittest.NewStore(scheme, cl, &corev1.Secret{ObjectMeta: meta("credential"), Data: credential(w.token)})
