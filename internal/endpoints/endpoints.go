@@ -169,6 +169,10 @@ func (l List) WithOutOfQuorum(ids []string) List {
 // HasJoined reports whether mon id has a store of this cluster, or had one.
 func (l List) HasJoined(id string) bool { return slices.Contains(l.Joined, id) }
 
+// NeverJoined reports whether mon id is known to have no store that the cluster uses: it has not been in quorum, or has been
+// removed. Without a joined list, any mon may have one.
+func (l List) NeverJoined(id string) bool { return l.Joined != nil && !l.HasJoined(id) }
+
 // With returns the list with mon m, or an error when its address is taken.
 func (l List) With(m Mon) (List, error) {
 	for _, id := range l.IDs() {

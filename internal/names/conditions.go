@@ -104,6 +104,10 @@ const (
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=reference/mons.md#volumes
 	ConditionMonVolumeRefused = "MonVolumeRefused"
 
+	// ConditionMonPVCDeleted is present while the PVC of a mon has been deleted and only a finalizer keeps it.
+	// +on=CephCluster +polarity=problem +cluster=degrades +see=operations/mons.md#a-mons-pvc-was-deleted
+	ConditionMonPVCDeleted = "MonPVCDeleted"
+
 	// ConditionMonVolumesApplied is False while the PVC of a mon differs from its volumeClaimTemplate, as when it cannot grow.
 	// +on=CephCluster +polarity=healthy +see=reference/mons.md#volumes
 	ConditionMonVolumesApplied = "MonVolumesApplied"

@@ -25,6 +25,7 @@ var conditions = []condition{
 	{"IdentityDeleted", "problem", true},
 	{"MonMoveHeld", "problem", false},
 	{"MonVolumeRefused", "problem", true},
+	{"MonPVCDeleted", "problem", true},
 	{"MonVolumesApplied", "healthy", false},
 	{"MonMessengerV1", "problem", true},
 	{"CSIConnected", "healthy", true},

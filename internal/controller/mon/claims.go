@@ -53,7 +53,7 @@ func (c *Controller) readPVCs(ctx context.Context, cl *cephv1.CephCluster, obser
 		}
 
 		// A PVC has no store if its mon is still being placed, or if the PVC was never bound and its mon has never joined.
-		neverUsed := pvc.Spec.VolumeName == "" && observed.neverJoined(id)
+		neverUsed := pvc.Spec.VolumeName == "" && observed.State.List.NeverJoined(id)
 		if placing || neverUsed {
 			observed.EmptyPVCs[id] = pvc
 			observed.updateMon(id, func(mon *plan.Mon) {
@@ -62,11 +62,6 @@ func (c *Controller) readPVCs(ctx context.Context, cl *cephv1.CephCluster, obser
 		}
 	}
 	return nil
-}
-
-// neverJoined reports whether the mon is known not to have been in quorum. Without a joined list, any mon may have been.
-func (s *Observed) neverJoined(id string) bool {
-	return s.State.List.Joined != nil && !s.State.List.HasJoined(id)
 }
 
 // desiredPVC builds a mon's PVC.

@@ -71,7 +71,7 @@ func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
 	}
 
 	// A mon that has no store to preserve follows the spec to a host path.
-	hasNoStore := s.neverJoined(id) && slices.Contains(s.MissingPVCs, id)
+	hasNoStore := s.State.List.NeverJoined(id) && slices.Contains(s.MissingPVCs, id)
 	if specWantsHostPath && place != nil && hasNoStore {
 		desired.Claim = nil
 	}

@@ -152,7 +152,7 @@ func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, 
 	for _, id := range observed.State.List.IDs() {
 		mon := observed.State.Mons[id]
 		// A mon that is not in the monmap does not count for the quorum, so it must not hold up a drain.
-		if observed.State.Quorum && !mon.InMap && observed.neverJoined(id) {
+		if observed.State.Quorum && !mon.InMap && observed.State.List.NeverJoined(id) {
 			unjoined = append(unjoined, id)
 			continue
 		}

@@ -60,7 +60,7 @@ func (c *Controller) readStorage(ctx context.Context, cl *cephv1.CephCluster, ob
 		switch {
 		case pvc != nil:
 			observed.OnPVC[id] = true
-		case place != nil && !observed.neverJoined(id):
+		case place != nil && !observed.State.List.NeverJoined(id):
 			observed.OnPVC[id] = place.OnPVC // a missing PVC may yet be restored
 		}
 	}

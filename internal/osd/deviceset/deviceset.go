@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/pvcguard"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/disk/volume"
@@ -103,7 +104,7 @@ func NewInventory(pvcs []corev1.PersistentVolumeClaim, deployments []appsv1.Depl
 		}
 
 		record, ok := RecordOf(pvc)
-		remains := pvc.DeletionTimestamp == nil || heldByFinalizer(pvc) || deployment != nil
+		remains := pvc.DeletionTimestamp == nil || pvcguard.Held(pvc) || deployment != nil
 		if ok && remains {
 			inventory.Members = append(inventory.Members, Member{Record: record, PVC: pvc, Deployment: deployment})
 		}
@@ -196,7 +197,7 @@ func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
 		if pvc == nil {
 			continue
 		}
-		remains := pvc.DeletionTimestamp == nil || heldByFinalizer(pvc)
+		remains := pvc.DeletionTimestamp == nil || pvcguard.Held(pvc)
 		belongsToOSD := role == device.RoleBlock || pvc.Annotations[names.DataPVCAnnotation] == osd.Volumes.Data
 		if remains && belongsToOSD {
 			pvcs = append(pvcs, pvc)

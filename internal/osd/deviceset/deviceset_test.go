@@ -14,6 +14,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/pvcguard"
 	"github.com/castellan-storage/castellan/internal/kube/pvctemplate"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -198,7 +199,7 @@ func TestReleaseNeverCompletesADeletion(t *testing.T) {
 	}
 
 	pvc.DeletionTimestamp = new(metav1.Now())
-	if !heldByFinalizer(Release(pvc).To.(*claim)) {
+	if !pvcguard.Held(Release(pvc).To.(*claim)) {
 		t.Error("a deleted PVC lost its finalizer")
 	}
 }

@@ -10,15 +10,11 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/pvcguard"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
-
-// heldByFinalizer reports whether a PVC has been deleted, and the operator's finalizer keeps it.
-func heldByFinalizer(pvc *corev1.PersistentVolumeClaim) bool {
-	return pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer)
-}
 
 // protect adds the finalizer to the PVCs that may hold data. It reports the PVCs that someone has deleted, and that only the
 // finalizer keeps.
@@ -34,19 +30,18 @@ func (p *planner) protect() {
 			leaving.Insert(member.Volumes.Data, member.Volumes.DB, member.Volumes.WAL)
 		}
 		for _, pvc := range p.Remaining(member.OSD) {
-			if !slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer) && !kube.Skipped(pvc) {
-				p.do(patch("protecting", pvc, func(to *claim) { controllerutil.AddFinalizer(to, names.DisasterProtectionFinalizer) }))
+			if pvcguard.Unprotected(pvc) {
+				p.do(pvcguard.Protect(pvc))
 				p.protecting.Insert(member.Volumes.Data)
 			}
 		}
 	}
 
 	// The PVCs of an OSD that is being replaced or removed are deleted on purpose, so they are not reported.
-	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(p.PVCs)), func(name string) bool { return !heldByFinalizer(p.PVCs[name]) || leaving.Has(name) })
+	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(p.PVCs)), func(name string) bool { return !pvcguard.Held(p.PVCs[name]) || leaving.Has(name) })
 	if len(deleted) > 0 {
-		p.reportDifference("the finalizer %s keeps the deleted PVC %s, which no new pod can use; "+
-			"replace or remove the OSD, or recreate the PVC as described in "+names.DocsURL+"guides/osds-on-pvcs.md",
-			names.DisasterProtectionFinalizer, kit.Few(deleted))
+		problem, remedy := pvcguard.Report(deleted, "replace or remove the OSD")
+		p.reportDifference("%s; %s", problem, remedy)
 	}
 }
 
@@ -54,10 +49,10 @@ func (p *planner) protect() {
 // That takes two steps: the deletion, and then the removal of the finalizer. In this order protect cannot put the finalizer
 // back, because the API server lets nobody add one to a deleted object.
 func Delete(pvc *corev1.PersistentVolumeClaim) kit.Action {
-	if osdkey.HasKey(pvc) || !heldByFinalizer(pvc) || kube.Skipped(pvc) {
+	if osdkey.HasKey(pvc) || !pvcguard.Held(pvc) || kube.Skipped(pvc) {
 		return osdkey.DeletePVC(pvc)
 	}
-	return patch("removing the finalizer of", pvc, func(to *claim) { controllerutil.RemoveFinalizer(to, names.DisasterProtectionFinalizer) })
+	return pvcguard.GiveUp(pvc)
 }
 
 // Release returns the patch after which a PVC is no longer the operator's. Its data is to be kept, so a PVC that has been
@@ -65,7 +60,7 @@ func Delete(pvc *corev1.PersistentVolumeClaim) kit.Action {
 func Release(pvc *corev1.PersistentVolumeClaim) kit.Patch {
 	return patch("releasing", pvc, func(to *claim) {
 		delete(to.Labels, names.DeviceSetPVCIDLabel)
-		if !heldByFinalizer(pvc) {
+		if !pvcguard.Held(pvc) {
 			controllerutil.RemoveFinalizer(to, names.DisasterProtectionFinalizer)
 		}
 	})

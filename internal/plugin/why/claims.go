@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/kube/pvcguard"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
@@ -332,7 +333,7 @@ const keepData = `if the PVC was deleted by mistake, first keep its data with ` 
 // deletedPVC explains what holds a PVC that is being deleted.
 func (q *inquiry) deletedPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v volume) {
 	if slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer) {
-		f.is(Problem, "deleted, and held for its data").suggest("recreate it, or replace its OSD: see " + names.DocsURL + "guides/osds-on-pvcs.md")
+		f.is(Problem, "deleted, and held for its data").suggest("recreate it, or replace its OSD or mon: see " + pvcguard.Guide)
 		return
 	}
 

@@ -23,8 +23,8 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 		return c.confirmNoRetainedObjectDeleted(ctx, cl)
 	case KeysOpenOSDs:
 		return c.confirmKeysOpenOSDs(ctx, cl)
-	case NamespaceActive:
-		return nil, probeNamespace(ctx, check.Name)
+	case MonPVCSpare:
+		return c.confirmMonPVCSpare(ctx, cl, check)
 	case NamespaceTerminating:
 		return confirmNamespaceTerminating(ctx, check)
 	default:

@@ -133,8 +133,9 @@ type Observed struct {
 
 	// StillOwned lists retained objects that still have an owner reference from a previous operator.
 	StillOwned []Retain
-	// MonPVCs lists the PVCs of mons whose finalizer is to be added or removed.
-	MonPVCs []Retain
+	// MonPVCs are the PVCs of mons. SpareMons are the IDs of the mons whose PVC is deleted, and may go.
+	MonPVCs   monPVCs
+	SpareMons []string
 
 	// Deletion is set once the teardown has started; the fields used only by Plan are then empty.
 	Deletion *Deletion
@@ -205,7 +206,7 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 	// Each of these fills in its own fields of observed. findEarlierStores needs the result of findEarlierCluster.
 	reads := []func(context.Context, *cephv1.CephCluster, *Observed) error{
 		c.findOlderCluster, c.findDataDirConflict, c.findEarlierCluster, c.findEarlierStores,
-		c.readVersionJob, c.readUpgradeState, c.findStillOwned, c.findMonPVCChanges,
+		c.readVersionJob, c.readUpgradeState, c.findStillOwned, c.observeMonPVCs,
 	}
 	for _, read := range reads {
 		if err := read(ctx, cl, &observed); err != nil {

@@ -124,15 +124,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, version release.Ver
 		plan.Do = append(plan.Do, retain)
 	}
 
-	// A mon's PVC loses its finalizer only while the namespace is not being deleted, because protected OSDs would be
-	// useless without the mons' stores.
-	for _, retain := range observed.MonPVCs {
-		if retain.Protected {
-			plan.Do = append(plan.Do, retain)
-		} else {
-			plan.Do = append(plan.Do, kit.Confirmed{Check: NamespaceActive{Name: cl.Namespace}, Then: retain})
-		}
-	}
+	*plan = kit.Join(*plan, planMonPVCs(cl, observed))
 
 	// A condition without a status is removed.
 	deleted := kit.Condition{Type: names.ConditionIdentityDeleted}

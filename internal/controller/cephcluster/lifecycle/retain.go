@@ -155,8 +155,12 @@ func isOSDKey(obj client.Object) bool { return strings.HasPrefix(obj.GetName(), 
 func isOSDVolume(obj client.Object) bool { return obj.GetLabels()[names.DeviceSetPVCIDLabel] != "" }
 
 func isMonVolume(obj client.Object) bool {
-	_, pvc := obj.(*corev1.PersistentVolumeClaim)
-	return pvc && isRetained(obj) && !isOSDVolume(obj)
+	return isVolume(obj) && isRetained(obj) && !isOSDVolume(obj)
+}
+
+func isVolume(obj client.Object) bool {
+	_, isPVC := obj.(*corev1.PersistentVolumeClaim)
+	return isPVC
 }
 
 // listRetained reads a namespace's retained objects live. The Secret is last.
@@ -251,38 +255,6 @@ func (c *Controller) findStillOwned(ctx context.Context, cl *cephv1.CephCluster,
 	return nil
 }
 
-// findMonPVCChanges finds the mon PVCs whose finalizer must be added or removed. If the OSDs' PVCs are protected from
-// the deletion of the namespace, so are the mons', because the OSDs are useless without the mons' stores. A mon's PVC
-// that is being deleted is released, after a check that the namespace is not.
-func (c *Controller) findMonPVCChanges(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	cached, err := kube.List(ctx, c.Cache, &corev1.PersistentVolumeClaimList{}, client.InNamespace(cl.Namespace))
-	if err != nil {
-		return fmt.Errorf("listing PVCs: %w", err)
-	}
-	pvcs := cached.Items
-
-	osdsProtected := slices.ContainsFunc(pvcs, func(p corev1.PersistentVolumeClaim) bool { return guardsData(&p) })
-	if osdsProtected { // a previous operator's PVCs are not cached until they are protected
-		live, err := kit.Unwatched(ctx, "mon PVCs", func() (*corev1.PersistentVolumeClaimList, error) {
-			return kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": monspec.App})
-		})
-		if err != nil {
-			return fmt.Errorf("listing the mons' PVCs: %w", err)
-		}
-		pvcs = slices.Concat(pvcs, live.Items)
-	}
-
-	seen := map[string]bool{}
-	for _, pvc := range pvcs {
-		needsProtection := osdsProtected && pvc.DeletionTimestamp == nil
-		if isMonVolume(&pvc) && !seen[pvc.Name] && needsProtection != hasProtection(&pvc) {
-			observed.MonPVCs = append(observed.MonPVCs, Retain{Object: &pvc, Protected: needsProtection})
-		}
-		seen[pvc.Name] = true
-	}
-	return nil
-}
-
 // observeRetained sets deletion.Retained and deletion.Ran, and returns the identity's fsid, or "" if there is no identity.
 // A cluster holds no data only if the identity was generated for this CephCluster and no mon was ever listed.
 func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster, deletion *Deletion) (fsid string, err error) {
@@ -326,26 +298,26 @@ func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster
 }
 
 // guardsData reports whether an object keeps its finalizer unless the cleanup is confirmed: a protected
-// PVC of an OSD, or a Secret with an OSD's key or its ID, without which nothing could open the volume.
+// PVC of a mon or OSD, or a Secret with an OSD's key or its ID, without which nothing could open the volume.
 func guardsData(o kit.Object) bool {
 	if s, ok := o.(*corev1.Secret); ok {
 		return len(s.Data[osdkey.KeyField]) > 0
 	}
-	return isOSDVolume(o) && hasProtection(o)
+	return isVolume(o) && hasProtection(o)
 }
 
 // releaseRetained leaves the retained objects for a later CephCluster to adopt. It removes their finalizers so that
-// they do not block namespace deletion, except from those for which guardsData is true. If an OSD's PVC is among
+// they do not block namespace deletion, except from those for which guardsData is true. If a PVC is among
 // those, everything else that a restore needs keeps its finalizer too.
 func releaseRetained(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	var plan kit.Plan
 	var retained []string
-	osdsProtected := slices.ContainsFunc(observed.Deletion.Retained, func(obj kit.Object) bool { return isOSDVolume(obj) && guardsData(obj) })
+	volumesProtected := slices.ContainsFunc(observed.Deletion.Retained, func(obj kit.Object) bool { return isVolume(obj) && guardsData(obj) })
 
 	for _, obj := range observed.Deletion.Retained {
 		retained = append(retained, kit.Name(obj))
 
-		neededForRestore := osdsProtected && hasProtection(obj)
+		neededForRestore := volumesProtected && hasProtection(obj)
 		release := Retain{Object: obj, Protected: guardsData(obj) || neededForRestore}
 		if release.isDone() {
 			continue
@@ -386,12 +358,6 @@ func (n NamespaceTerminating) String() string {
 	return kit.Name(n.Object) + " is being deleted with its namespace"
 }
 
-// NamespaceActive checks that a namespace is not being deleted.
-type NamespaceActive struct{ Name string }
-
-// String implements kit.Check.
-func (n NamespaceActive) String() string { return "namespace " + n.Name + " is not being deleted" }
-
 // probeNamespace makes a dry-run create, which fails in a terminating namespace.
 func probeNamespace(ctx context.Context, name string) error {
 	return kit.DryRunCreate(ctx, &corev1.ConfigMap{Namespace: name, GenerateName: "rook-ceph-probe-"})
@@ -422,13 +388,14 @@ func deleteRetained(deletion *Deletion) []kit.Action {
 	var actions []kit.Action
 	for _, obj := range deletion.Retained {
 		// A cluster that never ran has wiped nothing, so the OSDs' PVCs and keys that it has found stay protected.
-		release := Retain{Object: obj, Protected: !deletion.Ran && guardsData(obj)}
+		ofOSD := isOSDVolume(obj) || isOSDKey(obj)
+		release := Retain{Object: obj, Protected: !deletion.Ran && ofOSD && guardsData(obj)}
 		if !release.isDone() {
 			actions = append(actions, release)
 		}
 
 		// The PVCs of OSDs are deleted only as disposableVolumes, and their keys only by the encryption controller.
-		if !isOSDVolume(obj) && !isOSDKey(obj) {
+		if !ofOSD {
 			actions = append(actions, kit.Delete{Object: obj})
 		}
 	}

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -20,7 +21,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
@@ -223,50 +223,48 @@ func TestADeletedIdentityIsNotReleased(t *testing.T) {
 	}
 }
 
-// A mon's PVC gets the finalizer once an OSD's PVC is protected. After its deletion, it keeps the finalizer unless the
-// probe shows that the namespace stays.
-func TestMonPVCIsKeptOnlyInADeletedNamespace(t *testing.T) {
-	f, ctx, cl := newRetainedFixture(t, func(client.Object) {}), t.Context(), cluster("u")
-	ok := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	monPVC := &corev1.PersistentVolumeClaim{Namespace: "ns", Name: "rook-ceph-mon-a"}
+// A deleted PVC of a mon goes only if the other mons have a quorum on PVCs that are not deleted, and the namespace stays.
+func TestMonPVCSpare(t *testing.T) {
+	const allInQuorum, withoutC = `"a", "b", "c"`, `"a", "b"`
+	terminating := apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil)
 
-	// expect reconciles once, with a probe of the namespace that returns probeErr, and checks the PVC's finalizer.
-	expect := func(when string, probeErr error, wantFinalizer bool) {
-		t.Helper()
-		var observed Observed
-		var plan kit.Plan
-		observed.Stored.Bootstrapped = true
-		ok(f.controller.findMonPVCChanges(ctx, cl, &observed))
-		planIdentity(cl, observed, release.Version{}, &plan)
-		for _, action := range plan.Do {
-			if c, is := action.(kit.Confirmed); !is {
-				ok(f.do(action))
-			} else if w, err := f.controller.Confirm(f.probing(probeErr), cl, c.Check); w == nil && err == nil {
-				ok(f.do(c.Then))
+	for name, c := range map[string]struct {
+		deleted        []string
+		joined, quorum string
+		probeErr       error
+		want           bool
+	}{
+		"one of three":           {deleted: []string{"a"}, joined: "a,b,c", quorum: allInQuorum, want: true},
+		"two of three":           {deleted: []string{"a", "b"}, joined: "a,b,c", quorum: allInQuorum},
+		"another mon is down":    {deleted: []string{"a"}, joined: "a,b,c", quorum: withoutC},
+		"no answer":              {deleted: []string{"a"}, joined: "a,b,c", quorum: "broken"},
+		"the mon has no store":   {deleted: []string{"a"}, joined: "b,c", quorum: "broken", want: true},
+		"the namespace goes too": {deleted: []string{"a"}, joined: "a,b,c", quorum: allInQuorum, probeErr: terminating},
+	} {
+		f := newRetainedFixture(t, func(o client.Object) {
+			o.SetFinalizers([]string{names.DisasterProtectionFinalizer})
+			if o.GetName() == endpoints.ConfigMap {
+				o.(*corev1.ConfigMap).Data[endpoints.JoinedKey] = c.joined
+			}
+		})
+		commander := cephtest.New(t)
+		commander.Inject(cephtest.Fault{Prefix: "quorum_status",
+			Answer: []byte(`{"quorum_names": [` + c.quorum + `], "monmap": {"mons": [{"name": "a"}, {"name": "b"}, {"name": "c"}]}}`)})
+		f.controller.Reader = childtest.Reader(f.api, commander, pods.Operator{})
+
+		for _, id := range c.deleted {
+			pvc := &corev1.PersistentVolumeClaim{Namespace: "ns", Name: "rook-ceph-mon-" + id,
+				Labels: map[string]string{"app": "rook-ceph-mon", "mon": id}, Finalizers: []string{names.DisasterProtectionFinalizer}}
+			if err := errors.Join(client.IgnoreAlreadyExists(f.api.Create(t.Context(), pvc)), f.api.Delete(t.Context(), pvc)); err != nil {
+				t.Fatal(err)
 			}
 		}
-		var live corev1.PersistentVolumeClaim
-		ok(client.IgnoreNotFound(f.api.Get(ctx, client.ObjectKeyFromObject(monPVC), &live)))
-		if (len(live.Finalizers) > 0) != wantFinalizer {
-			t.Fatalf("%s: finalizers %v, want one: %t", when, live.Finalizers, wantFinalizer)
+
+		wait, err := f.controller.Confirm(f.probing(c.probeErr), cluster("u"), MonPVCSpare{ID: "a"})
+		if spare := wait == nil && err == nil; spare != c.want {
+			t.Errorf("%s: wait %+v, error %v; want the PVC to be spare: %t", name, wait, err, c.want)
 		}
 	}
-
-	const protected, released = true, false
-	expect("with host OSDs", nil, released)
-
-	ok(f.api.Create(ctx, &corev1.PersistentVolumeClaim{
-		Namespace: "ns", Name: "data", Labels: map[string]string{names.DeviceSetPVCIDLabel: "set"}, Finalizers: []string{names.DisasterProtectionFinalizer}}))
-	expect("with an OSD on a PVC", nil, protected)
-
-	ok(f.api.Delete(ctx, monPVC))
-	expect("deleted with its namespace", apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil), protected)
-	expect("deleted by itself", nil, released)
 }
 
 // This cluster never ran, but a mon's PVC that is older than the CephCluster may hold an earlier cluster's store.
