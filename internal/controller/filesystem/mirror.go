@@ -17,6 +17,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
@@ -101,6 +102,9 @@ type mirrorState struct {
 
 	peerState
 
+	// empty is true if the filesystem is being deleted, and is known to hold nothing.
+	empty bool
+
 	// The remaining fields come from readModules, and are incomplete if moduleErr is set.
 	moduleErr error
 	// directories and schedules are those that Ceph has, whoever added them.
@@ -153,6 +157,11 @@ func (c *mirroring) Observe(ctx context.Context, filesystem *cephv1.CephFilesyst
 		return observed, err
 	}
 	observed.moduleErr = observed.readModules(ctx, filesystem, cluster)
+
+	if deleting(filesystem) && observed.dropsCopy() {
+		contents, err := fs.Inspect(ctx, ceph.FilesystemsOf(cluster.Ceph), filesystem.Name)
+		observed.empty = err == nil && len(contents.Subvolumes)+len(contents.Snapshots)+len(contents.Files) == 0
+	}
 	return observed, nil
 }
 
@@ -275,11 +284,17 @@ func (c *mirroring) Teardown(filesystem *cephv1.CephFilesystem, cluster access.C
 	return c.Plan(filesystem, cluster, observed)
 }
 
+// dropsCopy reports whether the spec has dropped a peer, or a directory that a peer receives.
+func (s *mirrorState) dropsCopy() bool {
+	dropsPeer := len(s.declared) < len(s.record.Peers)
+	dropsDirectory := !sets.New(s.desired.Directories...).HasAll(s.record.Directories...)
+	return dropsPeer || (dropsDirectory && len(s.record.Peers) > 0)
+}
+
 // awaitLastCopy returns a wait if the spec of a deleted filesystem drops a peer or a directory whose copy is not current. The
 // files here are about to be deleted, so the mirroring must go on until the peer has them.
 func (s *mirrorState) awaitLastCopy(filesystem *cephv1.CephFilesystem) *kit.Wait {
-	dropsCopy := len(s.declared) < len(s.record.Peers) || !sets.New(s.desired.Directories...).HasAll(s.record.Directories...)
-	if !dropsCopy || len(s.record.Peers) == 0 || filesystem.PreservedOnDelete() || child.Forced(filesystem) {
+	if !s.dropsCopy() || s.empty || filesystem.PreservedOnDelete() || child.Forced(filesystem) {
 		return nil
 	}
 
