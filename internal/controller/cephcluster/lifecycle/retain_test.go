@@ -185,7 +185,11 @@ func (w dryRunClient) Create(_ context.Context, _ client.Object, opts ...client.
 
 // A deleted Secret keeps its finalizer unless its namespace is terminating.
 func TestADeletedIdentityIsNotReleased(t *testing.T) {
-	f := newRetainedFixture(t, func(o client.Object) { o.SetFinalizers([]string{names.DisasterProtectionFinalizer}) })
+	f := newRetainedFixture(t, func(o client.Object) {
+		if !isVolume(o) { // beside a protected PVC, the identity keeps its finalizer in any case
+			o.SetFinalizers([]string{names.DisasterProtectionFinalizer})
+		}
+	})
 	cl := cluster("u")
 	secret := &corev1.Secret{Namespace: "ns", Name: identity.Secret}
 	if err := f.api.Delete(t.Context(), secret); err != nil {
@@ -247,7 +251,7 @@ func TestMonPVCSpare(t *testing.T) {
 				o.(*corev1.ConfigMap).Data[endpoints.JoinedKey] = c.joined
 			}
 		})
-		commander := cephtest.New(t)
+		commander := cephtest.Healthy(t, 3, 1)
 		commander.Inject(cephtest.Fault{Prefix: "quorum_status",
 			Answer: []byte(`{"quorum_names": [` + c.quorum + `], "monmap": {"mons": [{"name": "a"}, {"name": "b"}, {"name": "c"}]}}`)})
 		f.controller.Reader = childtest.Reader(f.api, commander, pods.Operator{})
