@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/kube/pvcguard"
+	"github.com/castellan-storage/castellan/internal/kit/pvcguard"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 

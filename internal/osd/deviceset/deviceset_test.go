@@ -14,7 +14,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube/pvcguard"
+	"github.com/castellan-storage/castellan/internal/kit/pvcguard"
 	"github.com/castellan-storage/castellan/internal/kube/pvctemplate"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"

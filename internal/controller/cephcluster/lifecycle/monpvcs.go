@@ -17,8 +17,8 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/pvcguard"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/kube/pvcguard"
 	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 )
