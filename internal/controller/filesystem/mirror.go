@@ -11,11 +11,13 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
@@ -38,6 +40,7 @@ const (
 	ReasonNoMirrorDaemon  = "MirrorDaemonNotRunning"
 	ReasonNoDirectories   = "NoDirectories"
 	ReasonSyncFailed      = "SyncFailed"
+	ReasonNotCopied       = "FilesNotCopied"
 )
 
 // ReasonNoPeer is a reason of the condition MirroringHealthy, besides those of package copies.
@@ -99,6 +102,9 @@ type mirrorState struct {
 
 	peerState
 
+	// empty is true if the filesystem is being deleted, and is known to hold nothing.
+	empty bool
+
 	// The remaining fields come from readModules, and are incomplete if moduleErr is set.
 	moduleErr error
 	// directories and schedules are those that Ceph has, whoever added them.
@@ -151,6 +157,11 @@ func (c *mirroring) Observe(ctx context.Context, filesystem *cephv1.CephFilesyst
 		return observed, err
 	}
 	observed.moduleErr = observed.readModules(ctx, filesystem, cluster)
+
+	if deleting(filesystem) && observed.dropsCopy() {
+		contents, err := fs.Inspect(ctx, ceph.FilesystemsOf(cluster.Ceph), filesystem.Name)
+		observed.empty = err == nil && len(contents.Subvolumes)+len(contents.Snapshots)+len(contents.Files) == 0
+	}
 	return observed, nil
 }
 
@@ -267,7 +278,33 @@ func (c *mirroring) Teardown(filesystem *cephv1.CephFilesystem, cluster access.C
 		return kit.Plan{Wait: waiting(ReasonOffline, "filesystem %s is being deleted", filesystem.Name)}
 	}
 
+	if wait := observed.awaitLastCopy(filesystem); wait != nil {
+		return kit.Plan{Wait: wait, Conditions: []kit.Condition{observed.healthCondition(false)}}
+	}
 	return c.Plan(filesystem, cluster, observed)
+}
+
+// dropsCopy reports whether the spec has dropped a peer, or a directory that a peer receives.
+func (s *mirrorState) dropsCopy() bool {
+	dropsPeer := len(s.declared) < len(s.record.Peers)
+	dropsDirectory := !sets.New(s.desired.Directories...).HasAll(s.record.Directories...)
+	return dropsPeer || (dropsDirectory && len(s.record.Peers) > 0)
+}
+
+// awaitLastCopy returns a wait if the spec of a deleted filesystem drops a peer or a directory whose copy is not current. The
+// files here are about to be deleted, so the mirroring must go on until the peer has them.
+func (s *mirrorState) awaitLastCopy(filesystem *cephv1.CephFilesystem) *kit.Wait {
+	if !s.dropsCopy() || s.empty || filesystem.PreservedOnDelete() || child.Forced(filesystem) {
+		return nil
+	}
+
+	health := s.healthCondition(false)
+	if health.Status == metav1.ConditionTrue || len(s.directories) == 0 {
+		return nil
+	}
+	return child.Blocked(ReasonNotCopied, "spec.mirroring: the peer stays, because it may lack files of this deleted filesystem",
+		"keep a CephFilesystemMirror running, and fix what the condition "+names.ConditionMirroringHealthy+" reports; "+
+			"or annotate the CephFilesystem with "+names.ForceDeletionAnnotation+"=true to stop copying")
 }
 
 // planChanges applies the difference between the spec and Ceph.
