@@ -117,6 +117,7 @@ nav:
           - operations/backup.md
           - operations/restore-without-backup.md
           - operations/lost-node.md
+          - operations/lost-storage.md
           - operations/mons.md
           - operations/repairs.md
       - Across sites:

@@ -56,6 +56,11 @@ const (
 	// +on=CephCluster +setBy=user +see=operations/restore-without-backup.md#start-an-empty-cluster-instead
 	StartEmptyAnnotation = Prefix + "start-empty"
 
+	// AcceptLossAnnotation lets the operator create empty storage in place of what was deleted or renamed in Ceph. Its value lists
+	// the losses as the resource's condition Ready gives them, separated by commas, so that it covers no later loss.
+	// +on=pool, RADOS namespace, filesystem and other resources with data +setBy=user +see=operations/lost-storage.md#accept-the-loss
+	AcceptLossAnnotation = Prefix + "accept-loss"
+
 	// SkipCleanupAnnotation lists permanently lost hosts, separated by commas, to exclude from cleanup. Their data is
 	// left in place.
 	// +on=CephCluster +setBy=user

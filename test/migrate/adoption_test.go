@@ -32,6 +32,7 @@ var cephChanges = map[string]string{
 	"name=osd_fast_shutdown_timeout":                        "`osd_fast_shutdown_timeout` 0",
 	"name=rbd_mirroring_delete_delay":                       "`rbd_mirroring_delete_delay` is set",
 	"config-key set key=castellan/":                         "under `castellan/`",
+	"val=true var=nodelete":                                 "Pools get the `nodelete` flag",
 	"pin group_name=csi pin_setting=1 pin_type=distributed": "pinning is set again, to the same value",
 }
 

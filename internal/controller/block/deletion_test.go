@@ -77,7 +77,7 @@ func TestForceDoesNotOverride(t *testing.T) {
 			wantText:   "q/unwritten",
 			setup:      runRBD("remove --pool=p --image=a", "create --pool=q --image=unwritten --data-pool=p"),
 		},
-		{wantReason: ReasonProtected, wantText: "nodelete", setup: setByHand("nodelete", "true"), wantImages: 1},
+		{wantReason: ReasonProtected, wantText: "nodelete", setup: setSpec(blockPool("p", ""), size3+", parameters: {nodelete: 'true'}"), wantImages: 1},
 		{
 			wantReason: ReasonProtected,
 			wantText:   "mon_allow_pool_delete",

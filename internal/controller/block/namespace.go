@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/storage/blocknames"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
+	"github.com/castellan-storage/castellan/internal/storage/loss"
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
@@ -90,6 +91,10 @@ type namespaceState struct {
 	Profile *csiv1.ClientProfile
 	// Secrets are the Secrets that the profile may refer to. They are not read during a deletion.
 	Secrets clientprofile.Secrets
+	// Instance is the value for loss.InfoInstance, or "" if the namespace has never existed.
+	Instance string
+	// LossWait reports that the namespace was deleted in Ceph. It is nil once that is accepted.
+	LossWait *kit.Wait
 
 	// These are set during a deletion. A namespace or profile that another object also refers to is not removed.
 	RemoveNamespace, RemoveProfile bool
@@ -152,8 +157,35 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 		err = c.observeDeletion(ctx, obj, cluster, &observed)
 		return observed, err
 	}
+	if err := c.observeLoss(ctx, obj, cluster, &observed); err != nil {
+		return observed, err
+	}
 	observed.Secrets, err = c.reader.SecretNames(ctx, cluster)
 	return observed, err
+}
+
+// observeLoss sets Instance and LossWait.
+func (c namespaceController) observeLoss(ctx context.Context, obj *radosNamespace, cluster access.Cluster, observed *namespaceState) error {
+	poolID := observed.Detail.ID
+	if observed.Exists {
+		observed.Instance = loss.Instance(obj, poolID)
+		return nil
+	}
+
+	// Rook gives this kind no observedGeneration, so only the phase shows that it has created the namespace.
+	observed.Instance = obj.Status.Info[loss.InfoInstance]
+	wasReady := obj.Status.Phase == cephv1.ConditionReady && obj.Status.Info[blocknames.InfoClusterID] != ""
+	if observed.Instance == "" && wasReady && poolID != 0 {
+		observed.Instance = loss.FormerInstance(poolID)
+	}
+
+	lost := loss.OfInstance(loss.ReasonRadosNamespace, "RADOS namespace "+observed.At.String(), observed.Instance, poolID)
+	if len(lost) == 0 {
+		return nil
+	}
+	affected, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.RadosNamespace(observed.At.Pool, observed.At.Namespace))
+	observed.LossWait = lost.Wait(obj, affected.Blockers())
+	return err
 }
 
 // observeDeletion decides whether the RADOS namespace and the ClientProfile are removed with the object, and reads
@@ -233,6 +265,13 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, o
 	updated.Status.Info = labels.Merge(obj.Status.Info, labels.Set{blocknames.InfoClusterID: clusterID, blocknames.InfoNamespace: obj.NameOrImplicit()})
 	if obj.Status.Info[blocknames.InfoClusterID] == "" {
 		return child.Record(updated, rbd.NewNamespace{At: observed.At}.String())
+	}
+
+	if observed.Instance != "" {
+		updated.Status.Info[loss.InfoInstance] = observed.Instance
+	}
+	if observed.LossWait != nil {
+		return kit.Plan{Status: updated, Wait: observed.LossWait}
 	}
 
 	plan := kit.Plan{Status: updated}

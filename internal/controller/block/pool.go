@@ -5,7 +5,6 @@ package block
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 
@@ -26,8 +25,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
-// ReasonRecreated is the event for a pool whose ID has changed.
-const ReasonRecreated = "PoolRecreated"
+// mgrPool is never deleted, because the mgr needs it for as long as the cluster exists.
+const mgrPool = ".mgr"
 
 // DefinePool returns the CephBlockPool controller.
 func DefinePool(reader access.Reader) kit.Definition {
@@ -52,12 +51,14 @@ type poolState struct {
 	OtherOwner string
 	// KeepPool means that a deletion releases the object without touching Ceph.
 	KeepPool bool
-	// Usage is read only during a deletion.
+	// LossWait reports that the pool was deleted or renamed in Ceph. It is nil once that is accepted.
+	LossWait *kit.Wait
+	// Usage is read only during a deletion. For a lost pool, it has only the Consumers, and has them at any time.
 	Usage usage
 }
 
 // builtInApplications maps the names of Ceph's own pools to their applications.
-var builtInApplications = map[string]string{".mgr": "mgr", ".nfs": "nfs", ".rgw.root": "rgw", ".nvmeof": "nvmeof-meta"}
+var builtInApplications = map[string]string{mgrPool: "mgr", ".nfs": "nfs", ".rgw.root": "rgw", ".nvmeof": "nvmeof-meta"}
 
 // desiredPool returns the RADOS pool that obj asks for. Its application is rbd by default, and fixed for Ceph's own pools.
 func desiredPool(obj *cephv1.CephBlockPool) pools.Desired {
@@ -106,11 +107,18 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 		}
 	}
 
-	// The mgr needs .mgr for as long as the cluster exists.
-	observed.KeepPool = observed.KeepPool || observed.OtherOwner != "" || desired.Name == ".mgr"
+	observed.KeepPool = observed.KeepPool || observed.OtherOwner != ""
+
+	if lost := observed.Lost(desired.Name, pools.Evidence{ID: obj.Status.PoolID}); len(lost) > 0 {
+		observed.Usage.Consumers, err = child.Consumers(c.reader, cluster).Find(ctx, consumers.Pool(desired.Name))
+		if err != nil {
+			return observed, err
+		}
+		observed.LossWait = lost.Wait(obj, observed.Usage.Consumers.Blockers())
+	}
 
 	// What the pool holds, and who uses it, matters only if the pool is about to be deleted.
-	if !deleting || observed.KeepPool || !exists {
+	if !deleting || observed.KeepPool || desired.Name == mgrPool || !exists {
 		return observed, nil
 	}
 
@@ -167,6 +175,8 @@ func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, observed
 		return child.Conflict("spec.name", "pool %s already belongs to %s", desired.Name, observed.OtherOwner)
 	case observed.OtherOwner != "":
 		return child.Conflict("metadata.name", "pool %s already belongs to %s", desired.Name, observed.OtherOwner)
+	case observed.LossWait != nil:
+		return kit.Plan{Wait: observed.LossWait}
 	}
 
 	plan := observed.Plan(desired)
@@ -184,12 +194,6 @@ func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, observed
 	// The pool is initialized last, once its settings need no more changes.
 	if needsInit && len(plan.Do) == 0 {
 		plan.Do = append(plan.Do, kit.Confirmed{Check: access.NoHealthCodes{"OSD_FULL"}, Then: initPool{desired.Name}})
-	}
-
-	if previousID := obj.Status.PoolID; previousID != 0 && previousID != current.ID {
-		plan.Events = append(plan.Events, kit.Event{Warning: true, Reason: ReasonRecreated,
-			Message: fmt.Sprintf("pool %s (ID %d) was deleted or renamed in Ceph; the new pool (ID %d) does not hold its volumes",
-				desired.Name, previousID, current.ID)})
 	}
 
 	rule, domain := observed.Placement(current)
@@ -214,9 +218,14 @@ func (poolController) Teardown(obj *cephv1.CephBlockPool, _ access.Cluster, obse
 	if observed.KeepPool {
 		return kit.Plan{}
 	}
-	// Even without the pool, Delete removes what was created for it, such as its CRUSH rule.
+	if name == mgrPool {
+		return kit.Plan{Do: observed.ReleasePool(name)}
+	}
+
+	// Even without the pool, Delete removes what was created for it, such as its CRUSH rule. The consumers of a lost pool still
+	// block that, because a new CephBlockPool would know nothing of the loss.
 	if _, exists := observed.Pool(name); !exists {
-		return kit.Plan{Do: observed.Delete(name)}
+		return kit.Plan{Do: observed.Delete(name), Wait: observed.Usage.Consumers.Wait()}
 	}
 	return observed.Usage.teardown("pool "+name, child.Forced(obj), observed.Delete(name),
 		names.ConditionPoolDeletionIsBlocked, cephv1.PoolNotEmptyReason, cephv1.PoolEmptyReason)

@@ -334,14 +334,14 @@ func TestIgnoredFieldAndParameterShareOneCondition(t *testing.T) {
 }
 
 func TestTypoDoesNotResetParameter(t *testing.T) {
-	p := blockPool("p", size3+", parameters: {nodelete: 'true'}")
+	p := blockPool("p", size3+", parameters: {nosizechange: 'true'}")
 	newFixture(t).Play(t,
 		childtest.Create(p),
-		setSpec(p, size3+", parameters: {nodelete: 'yess'}"),
+		setSpec(p, size3+", parameters: {nosizechange: 'yess'}"),
 		ready(p),
-		poolHas("p", "nodelete=true"),
+		poolHas("p", "nosizechange=true"),
 		setSpec(p, size3),
-		poolHas("p", "nodelete=false"),
+		poolHas("p", "nosizechange=false"),
 	)
 }
 
@@ -536,17 +536,13 @@ func TestBuiltInPools(t *testing.T) {
 	)
 }
 
-// A pool stays Ready, but warns, if it has too few hosts for its replicas, and if it was deleted in Ceph and created again.
+// A pool stays Ready, but warns, if it has too few hosts for its replicas.
 func TestAdvisories(t *testing.T) {
 	p := blockPool("p", "replicated: {size: 4}, deviceClass: hdd")
 	play(t,
 		childtest.Create(p),
 		ready(p),
 		childtest.Expect(p, names.ConditionRedundancyReduced, "TooFewFailureDomains", "only 3"),
-
-		inCeph("delete the pool", func(ctx context.Context, c *cephtest.Cluster) error { return pool.Delete("p").Do(ctx, c) }),
-		ready(p),
-		event("the new pool (ID 3)"),
 	)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/controller/cephclient"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
@@ -38,6 +39,8 @@ func populate(t testing.TB, f *childtest.Fixture, n int) {
 		err := errors.Join(
 			f.Client.Create(ctx, blockPool(name, size3)),
 			config.SetKey("castellan/pools/"+name, record).Do(ctx, f.Ceph),
+			config.SetKey("castellan/protected-pools/"+name, fmt.Appendf(nil, `{"poolID":%d,"nodelete":true}`, f.Ceph.PoolID(name))).Do(ctx, f.Ceph),
+			pool.Set(name, "nodelete", "true").Do(ctx, f.Ceph),
 			f.Client.Create(ctx, cephClient),
 			auth.Create(cephClient.EntityName(), cephClient.Spec.Caps, "").Do(ctx, f.Ceph),
 		)

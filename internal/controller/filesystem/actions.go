@@ -76,6 +76,8 @@ type filesystemChanges struct {
 	ID int `json:"id"`
 	// DataPools maps the ID of each data pool that came from the spec to a hash of its settings.
 	DataPools map[int]string `json:"dataPools,omitempty"`
+	// DefaultGroup is the creation time of the default subvolume group, once that has existed.
+	DefaultGroup string `json:"defaultGroup,omitempty"`
 	// Stopped is set before a deletion takes the filesystem offline.
 	Stopped bool `json:"stopped,omitempty"`
 	// Emptied maps the names of the pools to their IDs once a deletion has found the filesystem empty, which

@@ -97,10 +97,12 @@ type state struct {
 	restartingNFS string
 	// health lists the health checks that may explain an inactive rank.
 	health []string
-	// noDefaultGroup is true if the default subvolume group is known to be missing. groupErr is set if the query for it
-	// failed.
-	noDefaultGroup bool
-	groupErr       error
+	// createDefaultGroup is true if the default subvolume group is known to be missing, and may be created. groupWait is set if
+	// the query for the group failed, or the group is lost.
+	createDefaultGroup bool
+	groupWait          *kit.Wait
+	// lossWait reports that the filesystem or one of its pools is lost. It is nil once that is accepted.
+	lossWait *kit.Wait
 
 	// blocker is what blocks the deletion. disposablePools may be deleted once the
 	// filesystem is gone.
@@ -146,6 +148,9 @@ func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesys
 		}
 	}
 
+	if observed.lossWait, err = c.reportLostStorage(ctx, filesystem, cluster, &observed); err != nil {
+		return observed, err
+	}
 	if observed.fs == nil {
 		return observed, nil
 	}
@@ -161,11 +166,9 @@ func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesys
 	// The query for the default group goes to the mgr, which can be slow. It is skipped while a daemon is due for a restart,
 	// so that the restart follows its safety check without delay.
 	if observed.fs.MDSMap.Serving() && !deleting(filesystem) && len(observed.dueForRestart) == 0 {
-		info, err := fs.Group{FS: filesystem.Name, Name: defaultGroup}.Info(ctx, cluster.Ceph)
-		observed.noDefaultGroup = info == nil && err == nil
-		observed.groupErr = err
+		err = c.observeDefaultGroup(ctx, filesystem, cluster, &observed)
 	}
-	return observed, nil
+	return observed, err
 }
 
 // withImpliedStandbys returns filesystem with standbyCount set to one per rank if the field is unset and the filesystem was
@@ -237,12 +240,10 @@ func (*controller) Plan(filesystem *cephv1.CephFilesystem, cluster access.Cluste
 	plan := observed.planDaemons(filesystem, cluster)
 	daemonsSettled := plan.Wait == nil
 	storage := observed.planPools(filesystem, daemonsSettled)
-	if observed.noDefaultGroup {
+	if observed.createDefaultGroup {
 		plan.Do = append(plan.Do, fs.Group{FS: filesystem.Name, Name: defaultGroup}.Create())
 	}
-	if observed.groupErr != nil {
-		plan.Await(checkFailed("subvolume group "+defaultGroup, observed.groupErr))
-	}
+	plan.Await(observed.groupWait)
 
 	// Actions normally stop at the first failure. A refused change to the daemons must not keep the pools from advancing, and
 	// vice versa, so the first action for the pools joins those for the daemons in a kit.Each, which runs them all.

@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/storage/loss"
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
@@ -104,6 +105,8 @@ type groupState struct {
 
 	// imported holds the names of the CSI Secrets of an external cluster. It is not read in other clusters.
 	imported clientprofile.Secrets
+	// lossWait reports that the group was deleted in Ceph. It is nil once that is accepted.
+	lossWait *kit.Wait
 
 	groupContents
 }
@@ -164,7 +167,11 @@ func (c *groupController) Observe(ctx context.Context, obj *group, cluster acces
 	}
 
 	if observed.fs != nil && observed.fs.MDSMap.Serving() && !hasReservedName(obj) {
-		if observed.info, err = groupOf(obj).Info(ctx, cluster.Ceph); err != nil {
+		observed.info, err = groupOf(obj).Info(ctx, cluster.Ceph)
+		if err == nil && observed.info == nil {
+			observed.lossWait, err = c.reportLostGroup(ctx, obj, cluster, observed.fs.MDSMap.MetadataPool)
+		}
+		if err != nil {
 			return observed, err
 		}
 	}
@@ -325,6 +332,8 @@ func (c *groupController) Plan(obj *group, cluster access.Cluster, observed grou
 	case obj.Spec.DataPoolName != "" && !slices.Contains(observed.poolNames.DataPools, obj.Spec.DataPoolName):
 		return child.Invalid(child.NotFound("spec.dataPoolName", "%s is not a data pool of the filesystem, which has %s",
 			obj.Spec.DataPoolName, kit.Few(observed.poolNames.DataPools)))
+	case observed.lossWait != nil:
+		return kit.Plan{Wait: observed.lossWait}
 	case observed.info == nil:
 		// Any record is left from an earlier group of this name.
 		return kit.Plan{
@@ -354,6 +363,8 @@ func (c *groupController) Plan(obj *group, cluster access.Cluster, observed grou
 		"bytesUsed":    fmt.Sprint(observed.info.Used),
 		"quota":        fmt.Sprint(observed.info.Quota),
 		"dataPoolName": observed.info.DataPool,
+
+		loss.InfoInstance: loss.Instance(obj, observed.fs.MDSMap.MetadataPool),
 	}
 	plan.Status = updated
 	plan.Next = pollUsage

@@ -49,12 +49,8 @@ func desiredPools(filesystem *cephv1.CephFilesystem) []pools.Desired {
 
 // poolName returns the name of the pool with an ID, or "".
 func (s *state) poolName(id int) string {
-	for name := range s.pools.Pools {
-		if s.pools.Pools[name].ID == id {
-			return name
-		}
-	}
-	return ""
+	name, _ := s.pools.NameOf(id)
+	return name
 }
 
 // attached reports whether p is the filesystem's metadata pool or one of its data pools in Ceph.
@@ -158,14 +154,19 @@ func settingsHash(d pools.Desired) string {
 // filesystem exists, Ceph would give them to any other.
 func (s *state) planCreation(filesystem *cephv1.CephFilesystem) kit.Plan {
 	desired := desiredPools(filesystem)
+	invalid := cmp.Or(s.validatePools(filesystem, desired), validateServer(filesystem))
 	if desired == nil {
-		return child.Invalid(kit.Terminal("spec.dataPools", "is empty, which requires that filesystem %s exists in Ceph", filesystem.Name))
+		invalid = kit.Terminal("spec.dataPools", "is empty, which requires that filesystem %s exists in Ceph", filesystem.Name)
 	}
-	if err := s.validatePools(filesystem, desired); err != nil {
-		return child.Invalid(err)
-	}
-	if err := validateServer(filesystem); err != nil {
-		return child.Invalid(err)
+
+	switch {
+	case invalid != nil && s.lossWait != nil:
+		// Accepting the loss would not help yet, as when the old pools still hold the files.
+		return child.Invalid(fmt.Errorf("%s; %w", s.lossWait.Message, invalid))
+	case invalid != nil:
+		return child.Invalid(invalid)
+	case s.lossWait != nil:
+		return kit.Plan{Wait: s.lossWait}
 	}
 
 	plan := s.pools.Plan(desired...)
@@ -190,6 +191,9 @@ func (s *state) planPools(filesystem *cephv1.CephFilesystem, daemonsSettled bool
 	desired := desiredPools(filesystem)
 	if desired == nil {
 		return kit.Plan{Do: s.saveRunning(filesystem, nil)}
+	}
+	if s.lossWait != nil {
+		return kit.Plan{Do: s.saveRunning(filesystem, s.record.DataPools), Wait: s.lossWait}
 	}
 
 	plan := s.pools.Plan(desired...)
@@ -228,10 +232,15 @@ func (s *state) planPools(filesystem *cephv1.CephFilesystem, daemonsSettled bool
 		managed[id] = s.record.DataPools[id] // it stays in the record until it is detached
 		if daemonsSettled {
 			name := s.poolName(id)
-			plan.Do = append(plan.Do, kit.Confirmed{Check: dataPoolUnused(name), Then: kit.WithEvent{
+			detach := kit.WithEvent{
 				Then:  fs.RemoveDataPool(filesystem.Name, name),
 				Event: kit.Event{Reason: ReasonDetached, Message: "pool " + name + " is no longer part of the filesystem; it was not deleted"},
-			}})
+			}
+
+			// The pool is released first, because no later reconcile looks at a detached pool.
+			for _, action := range append(s.pools.ReleasePool(name), detach) {
+				plan.Do = append(plan.Do, kit.Confirmed{Check: dataPoolUnused(name), Then: action})
+			}
 		}
 	}
 
@@ -242,7 +251,7 @@ func (s *state) planPools(filesystem *cephv1.CephFilesystem, daemonsSettled bool
 // saveRunning writes the record of a filesystem that is in service: it has dataPools, and none of the fields that a deletion
 // sets.
 func (s *state) saveRunning(f *cephv1.CephFilesystem, dataPools map[int]string) []kit.Action {
-	return filesystemRecord.Of(f.Name).Update(s.records, filesystemChanges{ID: s.fs.ID, DataPools: dataPools})
+	return filesystemRecord.Of(f.Name).Update(s.records, filesystemChanges{ID: s.fs.ID, DataPools: dataPools, DefaultGroup: s.record.DefaultGroup})
 }
 
 // dataPoolUnused is the check that no file uses a data pool or will be created in it.

@@ -241,7 +241,13 @@ func (*controller) Teardown(filesystem *cephv1.CephFilesystem, cluster access.Cl
 	}
 	plan.Delete = append(plan.Delete, mdsBudget(cluster.Pods, filesystem), tokenSecret(filesystem))
 
-	// The pools of a preserved filesystem stay with it.
+	// The pools that stay are no longer managed. Those of a preserved filesystem all stay with it.
+	for _, desired := range desiredPools(filesystem) {
+		isOwn := otherUser(filesystem, observed.pools.Pools[desired.Name]) == ""
+		if isOwn && !slices.Contains(observed.disposablePools, desired.Name) {
+			plan.Do = append(plan.Do, observed.pools.ReleasePool(desired.Name)...)
+		}
+	}
 	if observed.fs == nil && !cluster.External() {
 		plan.Do = append(plan.Do, observed.deletePools(filesystem)...)
 	}

@@ -303,7 +303,7 @@ func TestPoolsOfOthersAreKept(t *testing.T) {
 				byHand(fs.Fail("myfs")),
 				byHand(fs.Remove("myfs")),
 			),
-			refused(cephFS, "--recover"),
+			refused(cephFS, "filesystem myfs was removed", "--recover"),
 			childtest.Delete(cephFS),
 			childtest.Gone(cephFS),
 			cephHas("myfs-metadata"),

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
 // Wait reasons, in addition to those of packages child, daemons and rollout.
@@ -47,9 +48,13 @@ type state struct {
 	Builder
 	// invalid is an error in the spec, or a missing Secret or ConfigMap. While it is set, the servers are left as they are.
 	invalid error
-	// pool is nil if it does not exist. poolOwner is then the CephBlockPool that will create it, if any.
+	// pools has all pools of the cluster.
+	pools pools.State
+	// pool is nil if it does not exist. poolOwner is the CephBlockPool that defines it, if any.
 	pool      *pool.Detail
 	poolOwner string
+	// lossWait reports that the pool was deleted or renamed in Ceph. It is nil once that is accepted.
+	lossWait *kit.Wait
 	// index is the content of the index object, or nil if that does not exist.
 	index []byte
 	// kerberos is the content of kerberosObject. It is read only if the index includes that object.
@@ -88,6 +93,7 @@ func (c *controller) Observe(ctx context.Context, nfs *cephv1.CephNFS, cluster a
 		c.observePool,
 		c.observeMountedServers,
 		c.observeServices,
+		c.observeLoss,
 		c.observeSessionIDs,
 		c.observeLostPods,
 		observeExports,

@@ -436,8 +436,8 @@ func TestPodOfALostNodeIsDeleted(t *testing.T) {
 	))
 }
 
-// Ceph and the Deployment are as Rook leaves them, and adopting them changes nothing. Later edits of the Kerberos settings
-// go to Rook's RADOS object, and leave the index alone.
+// Ceph and the Deployment are as Rook leaves them, and adopting them only records the pool and gives it the nodelete flag.
+// Later edits of the Kerberos settings go to Rook's RADOS object, and leave the index alone.
 func TestAdoption(t *testing.T) {
 	n := myNFS(kerberos(cephv1.KerberosSpec{}))
 	objectHas := func(name, want string) kittest.Act {
@@ -463,7 +463,7 @@ func TestAdoption(t *testing.T) {
 		childtest.Create(n),
 		ready(n),
 		childtest.Runs(serverA, "former"),
-		childtest.Shows(func(_ context.Context, f *fixture) string { return fmt.Sprintf("%+v", f.Ceph.Counters()) }, "Mutations:0"),
+		childtest.Shows(func(_ context.Context, f *fixture) string { return fmt.Sprintf("%+v", f.Ceph.Counters()) }, "Mutations:2"),
 
 		childtest.Edit(n, kerberos(cephv1.KerberosSpec{PrincipalName: "files"})),
 		ready(n),

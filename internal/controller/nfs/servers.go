@@ -77,23 +77,30 @@ func (c *controller) observeMountedServers(ctx context.Context, observed *state,
 	return nil
 }
 
-// observePool reads the pool .nfs and the servers' objects in it. If the pool does not exist, it looks for a CephBlockPool
-// that will create it.
-func (c *controller) observePool(ctx context.Context, observed *state, cluster access.Cluster) error {
-	poolMap, err := pool.Recent(ctx, cluster.Recent())
+// observePool reads the pool .nfs and the servers' objects in it. If the pool may have to be created or released, it looks
+// for a CephBlockPool that defines it.
+func (c *controller) observePool(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
+	observed.pools, err = pools.ObserveLayout(ctx, cluster.Ceph, &cluster.Object.Spec)
 	if err != nil {
 		return err
 	}
+	deleting := observed.NFS.DeletionTimestamp != nil
+	observed.pools.Releasing = deleting
 
-	detail, exists := poolMap.Pools[ganesha.Pool]
-	if !exists {
+	detail, exists := observed.pools.Pool(ganesha.Pool)
+	if !exists || deleting {
 		list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolList{}, client.InNamespace(observed.NFS.Namespace))
+		if err != nil {
+			return err
+		}
 		for i := range list.Items {
 			if list.Items[i].PoolName() == ganesha.Pool {
 				observed.poolOwner = list.Items[i].Name
 			}
 		}
-		return err
+	}
+	if !exists {
+		return nil
 	}
 
 	observed.pool = &detail
@@ -112,6 +119,19 @@ func (c *controller) observePool(ctx context.Context, observed *state, cluster a
 	return err
 }
 
+// observeLoss sets lossWait. The pool holds all exports, and only those in the spec could be created again.
+func (c *controller) observeLoss(ctx context.Context, observed *state, cluster access.Cluster) error {
+	wasReady := observed.NFS.Status.ObservedGeneration > 0
+	lost := observed.pools.Lost(ganesha.Pool, pools.Evidence{Existed: wasReady})
+	if len(lost) == 0 {
+		return nil
+	}
+
+	affected, err := child.Consumers(c.reader, cluster).Find(ctx, observed.places()...)
+	observed.lossWait = lost.Wait(observed.NFS, affected.Blockers())
+	return err
+}
+
 // planPrerequisites plans what must be in place before a server starts. The plan has a wait until everything is.
 func (s *state) planPrerequisites() (plan kit.Plan) {
 	step := func(action kit.Action) {
@@ -124,7 +144,9 @@ func (s *state) planPrerequisites() (plan kit.Plan) {
 	switch {
 	case s.invalid != nil:
 		return child.Invalid(s.invalid)
-	case s.poolOwner != "":
+	case s.lossWait != nil:
+		plan.Wait = s.lossWait
+	case s.pool == nil && s.poolOwner != "":
 		plan.Wait = &kit.Wait{Reason: ReasonNoPool, Message: "CephBlockPool " + s.poolOwner + " has not created pool " + ganesha.Pool, For: time.Second}
 	case s.pool == nil:
 		// One PG is enough for a few small objects, and becomes active soonest.
@@ -140,6 +162,8 @@ func (s *state) planPrerequisites() (plan kit.Plan) {
 	case s.KerberosInRADOS && principalOf(string(s.kerberos)) != principalOf(s.KerberosBlock()):
 		step(nfsCluster.Write(kerberosObject, []byte(s.KerberosBlock())))
 	default:
+		plan.Do = s.pools.ProtectShared(ganesha.Pool)
+
 		// A server that leaves the host network needs a cluster IP. That field is immutable, so its headless Service is replaced.
 		for _, id := range s.ids() {
 			if svc := s.services[id]; headless(svc) && !s.HostNetwork() {

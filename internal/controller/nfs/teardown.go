@@ -3,9 +3,11 @@ package nfs
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
@@ -14,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
@@ -25,6 +28,8 @@ type deletion struct {
 	objects []ceph.Object
 	// users are those of servers and exports, including any that a former operator left behind.
 	users []string
+	// poolStaysManaged means that another CephNFS needs the pool, or that a CephBlockPool defines it.
+	poolStaysManaged bool
 }
 
 // removing reports whether the CephNFS is being deleted and nothing blocks that.
@@ -42,6 +47,13 @@ func (c *controller) observeDeletion(ctx context.Context, observed *state, clust
 		observed.blockers = found.Blockers()
 		return err
 	}
+
+	all, err := kube.List(ctx, c.reader.Live, &cephv1.CephNFSList{}, client.InNamespace(observed.NFS.Namespace))
+	if err != nil {
+		return err
+	}
+	anotherStays := slices.ContainsFunc(all.Items, func(other cephv1.CephNFS) bool { return other.DeletionTimestamp == nil })
+	observed.poolStaysManaged = anotherStays || observed.poolOwner != ""
 
 	// The objects to delete are listed first, so that they include no export that the check below has not seen.
 	if observed.objects, err = observed.Ganesha().List(ctx, cluster.Objects); err != nil {
@@ -133,6 +145,9 @@ func (*controller) Teardown(nfs *cephv1.CephNFS, cluster access.Cluster, observe
 			continue
 		}
 		plan.Do = append(plan.Do, kit.IfStillPlanned(observed.Ganesha().Remove(object.Name)))
+	}
+	if !observed.poolStaysManaged {
+		plan.Do = append(plan.Do, observed.pools.ReleasePool(ganesha.Pool)...)
 	}
 	return plan
 }

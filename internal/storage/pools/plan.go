@@ -44,6 +44,9 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 		if _, err := poolRecord.Of(desiredPool.Name).Read(s.Records); err != nil {
 			return kit.Plan{Err: err}
 		}
+		if _, err := protectionRecord.Of(desiredPool.Name).Read(s.Records); err != nil {
+			return kit.Plan{Err: err}
+		}
 		if desiredPool.Spec.ErasureCoded.CrushOSDsPerFailureDomain > 1 && s.Release == "reef" { // Ceph 18 would ignore the setting
 			return kit.Plan{Wait: kit.NeedsCeph(desiredPool.Field+".erasureCoded.crushOSDsPerFailureDomain", "19")}
 		}
@@ -62,7 +65,9 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 			continue
 		}
 
-		// The split comes first, because Ceph refuses a pg_num_min above the pool's count.
+		plan.Do = append(plan.Do, s.protect(desiredPool, have)...)
+
+		// The split comes before the settings, because Ceph refuses a pg_num_min above the pool's count.
 		split, onePGWarning := s.planFirstSplit(desiredPool, have)
 		plan.Do = append(plan.Do, split...)
 		plan.Do = append(plan.Do, s.update(desiredPool, have)...)
@@ -311,9 +316,12 @@ func (s State) placement(desired Desired, have pool.Detail) placement {
 	return placement{move: true}
 }
 
-// Delete returns the next actions that delete a pool and all its data: first the pool, and once
+// Delete returns the next actions that delete a pool and all its data: first its release, then the pool, and once
 // that is gone, its unused rules, profile and record. It returns none when nothing is left.
 func (s State) Delete(name string) (do []kit.Action) {
+	if release := s.ReleasePool(name); len(release) > 0 {
+		return release
+	}
 	if _, exists := s.Pools[name]; exists {
 		return []kit.Action{pool.Delete(name)}
 	}

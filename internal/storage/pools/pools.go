@@ -88,6 +88,10 @@ type State struct {
 	Root string
 	// Stretch is true if the spec asks for stretch mode or Ceph is in it.
 	Stretch bool
+	// External is true in an external cluster, whose pools get no nodelete flag.
+	External bool
+	// Releasing is set by a caller that plans while its resource is being deleted. Plan then does not undo ReleasePool.
+	Releasing bool
 	// MgrVersion selects the warnings about the autoscaler. Observe leaves it to a caller that plans.
 	MgrVersion release.Version
 }
@@ -95,7 +99,8 @@ type State struct {
 // ObserveLayout is Observe without Usage and UnknownParameters, and so needs no mgr.
 func ObserveLayout(ctx context.Context, commander ceph.Commander, cluster *cephv1.ClusterSpec) (State, error) {
 	state := State{
-		Root: cmp.Or(cluster.Storage.Config[storageconfig.CrushRoot], "default"),
+		Root:     cmp.Or(cluster.Storage.Config[storageconfig.CrushRoot], "default"),
+		External: cluster.External.Enable,
 	}
 
 	recent := ceph.Recently(commander)

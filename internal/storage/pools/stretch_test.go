@@ -45,8 +45,8 @@ func TestStretchPools(t *testing.T) {
 		},
 		"the min_size of an existing pool is left to Ceph": {
 			change: func(s *State, p *cephv1.PoolSpec) {
-				s.Pools = map[string]pool.Detail{"vms": {Name: "vms", Size: 4, MinSize: 1}}
-				s.Records = map[string]string{string(poolRecord.Of("vms")): "{}"}
+				s.Pools = map[string]pool.Detail{"vms": {Name: "vms", Size: 4, MinSize: 1, FlagsNames: flagNoDelete}}
+				s.Records = map[string]string{string(poolRecord.Of("vms")): "{}", string(protectionRecord.Of("vms")): `{"poolID":0}`}
 				p.Parameters = map[string]string{"min_size": "2"}
 			},
 			want: "spec.parameters.min_size has no effect",

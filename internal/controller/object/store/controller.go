@@ -205,6 +205,9 @@ func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore,
 	if err := observed.observePools(ctx, c.reader.Cache, store, cluster); err != nil {
 		return observed, err
 	}
+	if err := c.observeOwnLosses(ctx, &observed); err != nil {
+		return observed, err
+	}
 	if observed.deleting() {
 		if err := observed.observeSharers(ctx, child.Consumers(c.reader, cluster), store); err != nil {
 			return observed, err
@@ -394,7 +397,7 @@ func (s state) planLocalStore(cluster access.Cluster) kit.Plan {
 	next := s.record
 	next.Zone = s.Store.Spec.Zone.Name
 	var makeDefault kit.Plan
-	ownRealmChanges := !s.isZoneMember() && (len(realm.Do) > 0 || !s.poolsExist())
+	ownRealmChanges := !s.isZoneMember() && (len(realm.Do) > 0 || !s.poolsExist() || len(s.losses) > 0)
 	switch {
 	case ownRealmChanges && next.Realm != "":
 		// Reverting the spec must not hide a change that is half done.

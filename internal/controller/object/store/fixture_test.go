@@ -34,6 +34,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
@@ -259,9 +260,8 @@ func createPools(names ...string) kittest.Act {
 	return changeCeph(all...)
 }
 
-func deletePool(name string) kittest.Act {
-	return changeCeph(ceph.Change{Command: ceph.Cmd("osd pool rm", "pool", name, "pool2", name, "yes_i_really_really_mean_it", true)})
-}
+// deletePool deletes a pool by hand, which Ceph refuses if the pool is managed.
+func deletePool(name string) kittest.Act { return changeCeph(pool.Delete(name)) }
 
 // write creates a RADOS object. One in a zone's domain_root, such as the namespace "root" of its .rgw.meta pool, counts as a
 // bucket.

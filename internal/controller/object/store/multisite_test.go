@@ -375,10 +375,10 @@ func TestManualFailoverIsKept(t *testing.T) {
 func TestLostPoolsAreNotReplaced(t *testing.T) {
 	f, zone, store := runningSecondary(t)
 	f.play(
-		deletePool("east.rgw.meta"),
+		childtest.LosePool("east.rgw.meta"),
 		childtest.Expect(zone, "Ready", ReasonNoPool),
 		childtest.Expect(store, "Ready", ReasonZoneNotReady),
-		deletePool(rgw.RootPool),
+		childtest.LosePool(rgw.RootPool),
 		childtest.Expect(newRealm(""), "Ready", ReasonNoRealm, "east"),
 		shows(inventory, "!pool .rgw.root", "!pool east.rgw.meta"),
 	)

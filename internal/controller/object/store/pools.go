@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
+	"github.com/castellan-storage/castellan/internal/storage/loss"
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
@@ -33,8 +34,8 @@ type neighbors struct {
 	used sets.Set[string]
 	// otherDecidesRoot means that this resource must not apply its spec.metadataPool to an existing root pool.
 	otherDecidesRoot bool
-	// blockPoolDefinesRoot means that a CephBlockPool defines the root pool. This resource then does not even add replicas.
-	blockPoolDefinesRoot bool
+	// blockPools are the pools that a CephBlockPool defines. If the root pool is one, this resource does not even add replicas.
+	blockPools sets.Set[string]
 }
 
 // storage is the observed state of a zone's pools and configuration. The states of all four controllers embed it.
@@ -53,6 +54,9 @@ type storage struct {
 	// pools has the cluster's pools, CRUSH rules and config options.
 	pools     pools.State
 	neighbors neighbors
+	// losses are the pools that were deleted or renamed in Ceph. lossWait reports them, and is nil once they are accepted.
+	losses   loss.List
+	lossWait *kit.Wait
 	// stores, zones and realms are all resources of these kinds in the namespace, including this one. External stores are left
 	// out.
 	stores []cephv1.CephObjectStore
@@ -104,18 +108,19 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 	s.neighbors = s.findNeighbors(owner, blockPools.Items)
 	s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, s.ownPools()...)
 	s.pools.MgrVersion = pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion)
+	s.pools.Releasing = !owner.GetDeletionTimestamp().IsZero()
 	return err
 }
 
 // findNeighbors returns which pools the resources other than owner need, and whether one of them decides the root pool's
 // settings.
 func (s storage) findNeighbors(owner kit.Object, blockPools []cephv1.CephBlockPool) neighbors {
-	found := neighbors{used: sets.New[string]()}
+	found := neighbors{blockPools: sets.New[string]()}
 	for i := range blockPools {
-		found.used.Insert(blockPools[i].PoolName())
+		found.blockPools.Insert(blockPools[i].PoolName())
 	}
-	found.blockPoolDefinesRoot = found.used.Has(rgw.RootPool)
-	found.otherDecidesRoot = found.blockPoolDefinesRoot
+	found.used = found.blockPools.Clone()
+	found.otherDecidesRoot = found.blockPools.Has(rgw.RootPool)
 
 	addZone := func(other kit.Object, zone cephv1.ObjectZoneSpec) {
 		if other.GetUID() == owner.GetUID() {
@@ -216,8 +221,8 @@ func (s storage) poolsExist() bool {
 	return s.poolExists(rgw.RootPool) && !slices.ContainsFunc(s.neededPools(), func(u pools.Use) bool { return !s.poolExists(u.Pool) })
 }
 
-// unusablePools returns a plan with a wait if the zone's pools are defined inconsistently, are missing and will not be created,
-// or are erasure coded where they must hold metadata. Otherwise the plan is empty.
+// unusablePools returns a plan with a wait if the zone's pools are defined inconsistently, are lost, are missing and will not be
+// created, or are erasure coded where they must hold metadata. Otherwise the plan is empty.
 func (s storage) unusablePools() kit.Plan {
 	want := &s.want
 	metadataPoolTwice := !want.MetadataPool.IsEmpty() && want.SharedPools.MetadataPoolName != ""
@@ -227,6 +232,8 @@ func (s storage) unusablePools() kit.Plan {
 		return invalidSpec("spec.metadataPool: an erasure coded pool cannot hold metadata; use replicated.size")
 	case metadataPoolTwice || dataPoolTwice:
 		return invalidSpec("spec.sharedPools: it names pools that spec.metadataPool or spec.dataPool also define; remove one or the other")
+	case s.lossWait != nil:
+		return kit.Plan{Wait: s.lossWait}
 	}
 
 	var missing []string
@@ -240,15 +247,6 @@ func (s storage) unusablePools() kit.Plan {
 		}
 	}
 
-	// A zone that has been set up must not get a new pool in place of one with its metadata. The empty replacement would make
-	// the store look as if it had no buckets.
-	metadataLost := false
-	for _, name := range []string{rgw.RootPool, s.domainRoot.Pool()} {
-		if s.domainRoot != "" && !s.poolExists(name) {
-			metadataLost = true
-			missing = append(missing, "pool "+name+", which held the zone's metadata, was deleted or renamed")
-		}
-	}
 	if len(missing) == 0 {
 		return kit.Plan{}
 	}
@@ -256,9 +254,6 @@ func (s storage) unusablePools() kit.Plan {
 	wait := &kit.Wait{Reason: ReasonNoPool, Message: kit.FewOf(missing, "; "), Blocked: true, For: 3 * time.Second}
 
 	wait.Hint = "create a CephBlockPool of that name, or correct the field"
-	if metadataLost {
-		wait.Hint = "restore the pool, or its name if it was renamed"
-	}
 
 	// Without a default placement, the zone falls back to dedicated pools. If the spec has only placements, those pools are
 	// reported missing, but the user's mistake is the missing default.
@@ -284,7 +279,8 @@ func (s storage) planPools() kit.Plan {
 
 	// The root pool holds every realm, so any zone may add replicas to it, and none may remove them.
 	mayApplySpec := !s.neighbors.otherDecidesRoot && int(rootSpec.Replicated.Size) >= root.Size
-	needsReplicas := root.Size < metadataInCeph.Size && !s.neighbors.blockPoolDefinesRoot
+	needsReplicas := root.Size < metadataInCeph.Size && !s.neighbors.blockPools.Has(rgw.RootPool)
+	var protectRoot []kit.Action
 	switch {
 	case !rootSpec.IsEmpty() && (!rootExists || mayApplySpec):
 		// The root pool follows spec.metadataPool, except for the quotas, which would limit the other zones too.
@@ -297,10 +293,17 @@ func (s storage) planPools() kit.Plan {
 		// There is no spec.metadataPool, or it may not be applied. The root pool gets only the size and the CRUSH rule of the
 		// pool that holds this zone's metadata.
 		desired = append(desired, s.metadataPool(rgw.RootPool, metadataUse.Field, s.poolSpecLike(metadataInCeph)))
+	default:
+		protectRoot = s.pools.ProtectShared(rgw.RootPool)
 	}
 
 	plan := s.pools.PlanTogether(desired...)
-	if rootExists && !root.HasApplication("rgw") && !refused(plan) {
+	if refused(plan) {
+		return plan
+	}
+
+	plan.Do = append(plan.Do, protectRoot...)
+	if rootExists && !root.HasApplication("rgw") {
 		plan.Do = append(plan.Do, tagRootPool())
 	}
 	return plan

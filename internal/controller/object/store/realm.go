@@ -239,7 +239,9 @@ func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster
 		return kit.Plan{Wait: zones.Wait("delete them, which gives up the objects that no other site has copied: docs/guides/object-multisite.md#remove-a-zone")}
 	}
 
-	if !observed.hasLocalZone {
+	if observed.hasLocalZone {
+		plan.Do = observed.releaseRootPool()
+	} else {
 		var step []kit.Action
 		for _, group := range observed.groups {
 			observed.site.Group = group

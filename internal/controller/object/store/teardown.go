@@ -59,12 +59,10 @@ func dependents() []kit.Dependent {
 	}
 }
 
-// otherDependents names the bucket claims that are bound to the store, and the zones in its realm.
-func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObjectStore) (found kit.Blockers, err error) {
-	var claims, inRealm []string
-
+// boundClaims names the bucket claims that are bound to the store.
+func boundClaims(ctx context.Context, live client.Reader, store *cephv1.CephObjectStore) (claims []string, err error) {
 	// A kind whose CRD is not installed has no objects. Any other failure to list blocks the deletion.
-	buckets, err := kube.List(ctx, c.reader.Live, &bucketv1alpha1.ObjectBucketList{})
+	buckets, err := kube.List(ctx, live, &bucketv1alpha1.ObjectBucketList{})
 	if err != nil && !meta.IsNoMatchError(err) {
 		return nil, err
 	}
@@ -78,7 +76,17 @@ func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObje
 			claims = append(claims, ref.Namespace+"/"+ref.Name)
 		}
 	}
+	return claims, nil
+}
 
+// otherDependents names the bucket claims that are bound to the store, and the zones in its realm.
+func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObjectStore) (found kit.Blockers, err error) {
+	claims, err := boundClaims(ctx, c.reader.Live, store)
+	if err != nil {
+		return nil, err
+	}
+
+	var inRealm []string
 	zones, err := kube.List(ctx, c.reader.Live, &cephv1.CephObjectZoneList{}, client.InNamespace(store.Namespace))
 	if err != nil && !meta.IsNoMatchError(err) {
 		return nil, err
@@ -357,6 +365,10 @@ func (s storage) nextDeletion() (step []kit.Action) {
 		return []kit.Action{s.contents.purge}
 	}
 
+	if release := s.releaseOwnPools(); len(release) > 0 {
+		return release
+	}
+
 	for _, name := range s.poolsToDelete() {
 		step = append(step, s.pools.Delete(name)...)
 	}
@@ -394,7 +406,7 @@ func (s storage) removeRealm(preservePool bool) []kit.Action {
 
 	// The root pool holds every realm of the cluster, so it stays while anything else is in it or needs it.
 	if root.InUse || preservePool || s.neighbors.used.Has(rgw.RootPool) {
-		return nil
+		return s.releaseRootPool()
 	}
 	return s.pools.Delete(rgw.RootPool)
 }

@@ -191,7 +191,7 @@ func TestLostMetadataBlocksDeletion(t *testing.T) {
 		f, store := running(t, "")
 		f.play(
 			write(ceph.Object{Pool: "my-store.rgw.buckets.data", Name: "photo"}),
-			deletePool(lost),
+			childtest.LosePool(lost),
 			childtest.Expect(store, "Ready", ReasonNoPool, lost),
 			childtest.Delete(store),
 			childtest.Expect(store, blocked, ReasonUnknownData),

@@ -223,6 +223,9 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	if observed.inUse() {
 		observed.domainRoot = rgw.Location(observed.realm.Zone.Text("domain_root"))
 	}
+	if err := observed.observeLosses(ctx, c.reader.Live, zone, observed.memberStores()...); err != nil {
+		return observed, err
+	}
 	observed.rootPoolUnused = !observed.inUse() && !slices.ContainsFunc(observed.stores, func(store cephv1.CephObjectStore) bool { return hasRun(&store) })
 
 	// A zone that is leaving needs only what its deletion needs. A deleted zone that still has stores is kept up as usual, and

@@ -1,0 +1,89 @@
+// Package loss reports storage that a resource has had in Ceph, and that is gone. An empty replacement would make the resource
+// Ready and hide the loss, so none is created until the user accepts the loss with names.AcceptLossAnnotation.
+//
+// Only a record or a status proves that storage has existed. A PersistentVolume does not, because it may be applied before its pool.
+package loss
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// Reasons of the report.
+const (
+	ReasonPool           = "PoolNotFound"
+	ReasonRadosNamespace = "RadosNamespaceNotFound"
+	ReasonFilesystem     = "FilesystemNotFound"
+	ReasonGroup          = "SubVolumeGroupNotFound"
+)
+
+// Loss is one pool, RADOS namespace, filesystem or subvolume group that is gone.
+type Loss struct {
+	// Reason is one of this package's reasons, and Message says what has happened: "pool vms (ID 2) was deleted in Ceph".
+	Reason, Message string
+	// ID is the entry of the annotation that accepts the loss. The replacement gets another ID, so an annotation that is left
+	// in place accepts no later loss.
+	ID string
+	// Undo says how to get the data back, or is "" if there is no way.
+	Undo advice.Text
+}
+
+// List holds the losses of one resource.
+type List []Loss
+
+// Wait returns the report of the losses, or nil if obj has accepted all of them. affected names the claims and resources that
+// have used the storage.
+func (l List) Wait(obj kit.Object, affected kit.Blockers) *kit.Wait {
+	accepted := strings.Split(obj.GetAnnotations()[names.AcceptLossAnnotation], ",")
+	first := slices.IndexFunc(l, func(lost Loss) bool { return !slices.Contains(accepted, lost.ID) })
+	if first < 0 {
+		return nil
+	}
+
+	// The command replaces the annotation, so it repeats the losses that have been accepted.
+	var messages, ids []string
+	for _, lost := range l {
+		messages = append(messages, lost.Message)
+		ids = append(ids, lost.ID)
+	}
+
+	message := kit.FewOf(messages, "; ")
+	if len(affected) > 0 {
+		message += fmt.Sprintf("; this affects %s", affected)
+	}
+
+	hint := advice.Format("to give up the data and continue with empty storage, run kubectl -n %s annotate --overwrite %s %s %s=%s "+names.FieldManagerFlag,
+		obj.GetNamespace(), strings.ToLower(kit.KindOf(obj)), obj.GetName(), names.AcceptLossAnnotation, advice.List(slices.Compact(ids), ","))
+	if undo := l[first].Undo; undo != "" {
+		hint = undo + "; or, " + hint
+	}
+	return &kit.Wait{Reason: l[first].Reason, Message: message, Hint: string(hint), Blocked: true, For: 10 * time.Second}
+}
+
+// InfoInstance is the key of status.info that shows that a RADOS namespace or subvolume group has existed. Ceph gives them no ID.
+const InfoInstance = "instance"
+
+// Instance returns the value of InfoInstance for a namespace or group that exists. poolID is the ID of its pool, or of its
+// filesystem's metadata pool. The value depends on the annotation, so that the replacement for an accepted loss gets another.
+func Instance(obj kit.Object, poolID int) string {
+	return fmt.Sprintf("%d-%.8s", poolID, names.Hash(obj.GetAnnotations()[names.AcceptLossAnnotation]))
+}
+
+// FormerInstance stands in for the Instance of a resource that an earlier operator has made Ready without recording one.
+func FormerInstance(poolID int) string { return strconv.Itoa(poolID) + "-0" }
+
+// OfInstance returns the loss of a namespace or group that Ceph does not have. what names it, and instance is its InfoInstance.
+// There is no loss if it has never been in the pool with that ID: the loss of an earlier pool is reported by the pool's resource.
+func OfInstance(reason, what, instance string, poolID int) List {
+	if !strings.HasPrefix(instance, strconv.Itoa(poolID)+"-") {
+		return nil
+	}
+	return List{{Reason: reason, Message: what + " was deleted in Ceph", ID: instance}}
+}
