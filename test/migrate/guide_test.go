@@ -18,6 +18,8 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -219,6 +221,9 @@ func followGuide(t *testing.T, bin, method, install string) {
 		sh(steps...)
 	}
 
+	term.env = append(term.env, term.serveCeph())
+	sh = term.sh
+
 	// prepare-rollback refuses while Rook would change the Ceph image, or while a deleted PVC would be lost.
 	image := f.get(cluster()).Spec.CephVersion.Image
 	f.patch(cluster(), `spec: {cephVersion: {image: "ceph:held"}}`)
@@ -231,7 +236,11 @@ func followGuide(t *testing.T, bin, method, install string) {
 
 	// Go back to Rook, which must find everything as it left it.
 	f.patch(adoptedDriver(), "spec: {imageSet: {name: rook-csi-images-"+rbdDriver+"}}")
+	f.patch(gitOps{fixture: f}.resource("CephBlockPool", "replicapool"), `spec: {parameters: {nodelete: "true"}}`)
+	f.reconcile()
 	sh(back...)
+	f.equal("pools with the nodelete flag", []string{"replicapool"}, f.undeletablePools())
+	f.equal("records of protected pools", 0, len(must(config.RecentKeys(t.Context(), ceph.Recently(f.ceph), "castellan/protected-pools/"))))
 	f.equal("the Driver has the image set of the adoption", false, f.get(adoptedDriver()).Spec.ImageSet != nil)
 	f.equal("former operators", 2, running())
 	f.equal("Rook's pod", rookPod, f.get(daemon("operator")).Spec.Template)
