@@ -131,10 +131,35 @@ func TestBlockKinds(t *testing.T) {
 		c.newCephObject(t, "CephBlockPool", "kinds-two", "replicated: {size: 4, replicasPerFailureDomain: 2, subFailureDomain: osd}").ready()
 		c.toolboxScript(t, "ceph osd crush rule dump kinds-two -f json", `"num":2,"type":"osd"`)
 	})
+	t.Run("lost pool", func(t *testing.T) { testLostPool(t, c) })
 	t.Run("tenant", func(t *testing.T) { testTenant(t, c) })
-	if out := c.toolboxScript(t, "ceph osd dump -f json; ceph osd crush rule ls; ceph config-key dump castellan/pools/"); strings.Contains(out, "kinds-") {
+	if out := c.toolboxScript(t, "ceph osd dump -f json; ceph osd crush rule ls; ceph config-key dump castellan/pools/; ceph config-key dump castellan/protected-pools/"); strings.Contains(out, "kinds-") {
 		t.Errorf("pools, rules, profiles or records remain:\n%s", out)
 	}
+}
+
+// testLostPool deletes a managed pool by hand, which Ceph refuses at first. The loss is reported until it is accepted.
+func testLostPool(t *testing.T, c *cluster) {
+	const remove = "ceph osd pool rm kinds-lost kinds-lost --yes-i-really-really-mean-it"
+	p := c.newCephObject(t, "CephBlockPool", "kinds-lost", "replicated: {size: 3}")
+	p.ready()
+	id := strings.TrimSpace(p.kubectl("get", "-o", "jsonpath={.status.poolID}"))
+	c.toolboxScript(t, remove+" 2>&1 || true", "nodelete")
+
+	// The operator is paused, so that it cannot set the flag again between the two commands. Resuming makes it look at once.
+	p.kubectl("label", "ceph.rook.io/do-not-reconcile=true")
+	c.toolboxScript(t, "ceph osd pool set kinds-lost nodelete false; "+remove)
+	p.kubectl("label", "ceph.rook.io/do-not-reconcile-")
+	acceptance := "castellan.ceph.io/accept-loss=pool-" + id
+	p.expect("Ready", "PoolNotFound", "was deleted in Ceph", acceptance)
+	if pools := c.toolboxScript(t, "ceph osd pool ls"); strings.Contains(pools, "kinds-lost") {
+		t.Errorf("the lost pool was created again:\n%s", pools)
+	}
+
+	p.kubectl("annotate", acceptance)
+	p.ready()
+	c.toolboxScript(t, "ceph osd pool get kinds-lost nodelete", "nodelete: true")
+	p.delete()
 }
 
 func testTenant(t *testing.T, c *cluster) {

@@ -64,7 +64,9 @@ func TestCSITakeover(t *testing.T) {
 	t.Run("rollback", func(t *testing.T) {
 		c.awaitNone(t, "volumeattachments", ".") // the other nodes' mounts would end with their plugin
 		c.stopOperator(t)
+		c.toolboxScript(t, "ceph osd pool get replicapool nodelete", "nodelete: true")
 		c.terminal(t).run(t, "prepare-rollback "+ceph.Namespace)
+		c.toolboxScript(t, "ceph osd pool get replicapool nodelete; ceph config-key dump castellan/protected-pools/", "nodelete: false", "{}")
 		if left := c.kubectl(t, "get", "pods,daemonsets,networkpolicies", "-o", "name"); strings.Contains(left, takenDriver) {
 			t.Fatalf("want nothing left of the Driver:\n%s", left)
 		}
