@@ -151,7 +151,7 @@ func testLostPool(t *testing.T, c *cluster) {
 	c.toolboxScript(t, "ceph osd pool set kinds-lost nodelete false; "+remove)
 	p.kubectl("label", "ceph.rook.io/do-not-reconcile-")
 	acceptance := "castellan.ceph.io/accept-loss=pool-" + id
-	p.expect("Ready", "PoolNotFound", "was deleted in Ceph", acceptance)
+	p.expect("Ready", "StorageLost", "was deleted in Ceph", acceptance)
 	if pools := c.toolboxScript(t, "ceph osd pool ls"); strings.Contains(pools, "kinds-lost") {
 		t.Errorf("the lost pool was created again:\n%s", pools)
 	}

@@ -236,8 +236,8 @@ func followGuide(t *testing.T, bin, method, install string) {
 
 	// Go back to Rook, which must find everything as it left it.
 	f.patch(adoptedDriver(), "spec: {imageSet: {name: rook-csi-images-"+rbdDriver+"}}")
-	f.patch(gitOps{fixture: f}.resource("CephBlockPool", "replicapool"), `spec: {parameters: {nodelete: "true"}}`)
-	f.reconcile()
+	usersFlag := fmt.Appendf(nil, `{"poolID":%d}`, f.ceph.PoolID("replicapool"))
+	f.check(config.SetKey("castellan/protected-pools/replicapool", usersFlag).Do(t.Context(), f.ceph))
 	sh(back...)
 	f.equal("pools with the nodelete flag", []string{"replicapool"}, f.undeletablePools())
 	f.equal("records of protected pools", 0, len(must(config.RecentKeys(t.Context(), ceph.Recently(f.ceph), "castellan/protected-pools/"))))

@@ -44,8 +44,7 @@ spec:
 	}
 
 	screen := plugintest.Unwrap(w.statusScreen())
-	t.Log(screen)
-	for _, want := range []string{"was deleted in Ceph", "PVC shop/db", "castellan.ceph.io/accept-loss=pool-"} {
+	for _, want := range []string{"has 1 problem", "was deleted in Ceph", "PVC shop/db", "castellan.ceph.io/accept-loss=pool-"} {
 		if !strings.Contains(screen, want) {
 			t.Errorf("status does not say %q:\n%s", want, screen)
 		}

@@ -29,7 +29,7 @@ func poolID(name string, want int) kittest.Act {
 }
 
 func poolIsLost(p kit.Object, words ...string) kittest.Act {
-	return childtest.Expect(p, "Ready", loss.ReasonPool, words...)
+	return childtest.Expect(p, "Ready", loss.Reason, words...)
 }
 
 // forgetProtection removes the pool's record, as a rebuild of the mons without a backup does.
@@ -167,7 +167,7 @@ func TestMgrPoolIsReleased(t *testing.T) {
 func TestLostNamespaceWaitsForAcceptance(t *testing.T) {
 	tenant := parse[radosNamespace]("tenant", "blockPoolName: p, clusterID: tenant")
 	remove := runRBD("namespace remove --pool=p --namespace=tenant")
-	isLost := childtest.Expect(tenant, "Ready", loss.ReasonRadosNamespace, "p/tenant was deleted", "PVC shop/db")
+	isLost := childtest.Expect(tenant, "Ready", loss.Reason, "p/tenant was deleted", "PVC shop/db")
 	withCrashes(t,
 		childtest.Create(blockPool("p", size3)),
 		childtest.Create(claimedVolume("tenant")),

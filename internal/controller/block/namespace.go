@@ -179,7 +179,7 @@ func (c namespaceController) observeLoss(ctx context.Context, obj *radosNamespac
 		observed.Instance = loss.FormerInstance(poolID)
 	}
 
-	lost := loss.OfInstance(loss.ReasonRadosNamespace, "RADOS namespace "+observed.At.String(), observed.Instance, poolID)
+	lost := loss.OfInstance("RADOS namespace "+observed.At.String(), observed.Instance, poolID)
 	if len(lost) == 0 {
 		return nil
 	}

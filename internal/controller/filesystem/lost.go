@@ -17,6 +17,8 @@ import (
 
 // This file finds the filesystems, pools and subvolume groups that were removed in Ceph.
 
+const recoverHint = "if its pools still exist, get the filesystem back: docs/operations/lost-storage.md#get-it-back"
+
 // reportLostStorage returns the report of a lost filesystem or of its lost pools, or nil.
 func (c *controller) reportLostStorage(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed *state) (*kit.Wait, error) {
 	var lost loss.List
@@ -26,9 +28,9 @@ func (c *controller) reportLostStorage(ctx context.Context, filesystem *cephv1.C
 	wasReady := filesystem.Status.ObservedGeneration > 0
 	if observed.fs == nil && (recordedAsRunning || wasReady) {
 		lost = append(lost, loss.Loss{
-			Reason: loss.ReasonFilesystem, ID: fmt.Sprint("filesystem-", observed.record.ID),
+			ID:      fmt.Sprint("filesystem-", observed.record.ID),
 			Message: "filesystem " + filesystem.Name + " was removed or renamed in Ceph",
-			Undo:    "if its pools still exist, get the filesystem back: docs/operations/lost-storage.md#get-it-back",
+			Undo:    recoverHint,
 		})
 	}
 
@@ -64,7 +66,7 @@ func (c *controller) observeDefaultGroup(ctx context.Context, filesystem *cephv1
 		}
 		if len(affected) > 0 {
 			lost := loss.List{{
-				Reason: loss.ReasonGroup, ID: fmt.Sprintf("group-%.8s", names.Hash(observed.record.DefaultGroup)),
+				ID:      fmt.Sprintf("group-%.8s", names.Hash(observed.record.DefaultGroup)),
 				Message: "subvolume group " + defaultGroup + " was deleted in Ceph",
 			}}
 			observed.groupWait = lost.Wait(filesystem, affected.Blockers())
@@ -82,7 +84,7 @@ func (c *groupController) reportLostGroup(ctx context.Context, obj *group, clust
 		instance = loss.FormerInstance(metadataPool)
 	}
 
-	lost := loss.OfInstance(loss.ReasonGroup, "subvolume group "+obj.GroupName(), instance, metadataPool)
+	lost := loss.OfInstance("subvolume group "+obj.GroupName(), instance, metadataPool)
 	if len(lost) == 0 {
 		return nil, nil
 	}

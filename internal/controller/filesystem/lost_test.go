@@ -39,7 +39,7 @@ func TestLostFilesystemWaitsForAcceptance(t *testing.T) {
 		childtest.Undeletable("myfs-metadata", "myfs-data0"),
 
 		together(removeFilesystem(), childtest.LosePool("myfs-metadata"), childtest.LosePool("myfs-data0")),
-		childtest.Expect(f, "Ready", loss.ReasonFilesystem, "filesystem myfs was removed", "pool myfs-data0", "PVC shop/files"),
+		childtest.Expect(f, "Ready", loss.Reason, "filesystem myfs was removed", "pool myfs-data0", "PVC shop/files"),
 		childtest.Undeletable(),
 
 		childtest.AcceptLoss(f),
@@ -55,7 +55,7 @@ func TestFilesystemWithoutRecordIsNotCreatedAgain(t *testing.T) {
 	play(t,
 		childtest.Create(f),
 		together(removeFilesystem(), byHand(config.RemoveKey("castellan/filesystems/myfs"))),
-		childtest.Expect(f, "Ready", loss.ReasonFilesystem),
+		childtest.Expect(f, "Ready", loss.Reason),
 	)
 }
 
@@ -64,7 +64,7 @@ func TestLostDataPoolIsNotReplaced(t *testing.T) {
 	play(t,
 		childtest.Create(f),
 		together(byHand(fs.RemoveDataPool("myfs", "myfs-cold")), childtest.LosePool("myfs-cold")),
-		childtest.Expect(f, "Ready", loss.ReasonPool, "pool myfs-cold"),
+		childtest.Expect(f, "Ready", loss.Reason, "pool myfs-cold"),
 		childtest.Undeletable("myfs-metadata", "myfs-data0"),
 	)
 }
@@ -90,7 +90,7 @@ func TestPoolsThatStayAreReleased(t *testing.T) {
 func TestLostGroupWaitsForAcceptance(t *testing.T) {
 	team := teamGroup()
 	remove := byHand(groupOf(team).Remove())
-	isLost := childtest.Expect(team, "Ready", loss.ReasonGroup, "subvolume group team was deleted", "PVC shop/files")
+	isLost := childtest.Expect(team, "Ready", loss.Reason, "subvolume group team was deleted", "PVC shop/files")
 	withCrashes(t,
 		childtest.Create(myfs()),
 		childtest.Create(team),
@@ -114,7 +114,7 @@ func TestLostDefaultGroupWaitsForAcceptance(t *testing.T) {
 		ready(f),
 
 		byHand(fs.Group{FS: "myfs", Name: defaultGroup}.Remove()),
-		childtest.Expect(f, "Ready", loss.ReasonGroup, "subvolume group csi was deleted", "PVC shop/files"),
+		childtest.Expect(f, "Ready", loss.Reason, "subvolume group csi was deleted", "PVC shop/files"),
 		childtest.AcceptLoss(f),
 		ready(f),
 	)

@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
+	"github.com/castellan-storage/castellan/internal/storage/loss"
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
@@ -162,7 +163,7 @@ func (s *state) planCreation(filesystem *cephv1.CephFilesystem) kit.Plan {
 	switch {
 	case invalid != nil && s.lossWait != nil:
 		// Accepting the loss would not help yet, as when the old pools still hold the files.
-		return child.Invalid(fmt.Errorf("%s; %w", s.lossWait.Message, invalid))
+		return kit.Plan{Wait: child.Blocked(loss.Reason, s.lossWait.Message+"; "+invalid.Error(), recoverHint)}
 	case invalid != nil:
 		return child.Invalid(invalid)
 	case s.lossWait != nil:

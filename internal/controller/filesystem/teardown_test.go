@@ -13,6 +13,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/storage/loss"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
@@ -303,7 +304,7 @@ func TestPoolsOfOthersAreKept(t *testing.T) {
 				byHand(fs.Fail("myfs")),
 				byHand(fs.Remove("myfs")),
 			),
-			refused(cephFS, "filesystem myfs was removed", "--recover"),
+			childtest.Expect(cephFS, "Ready", loss.Reason, "filesystem myfs was removed", "--recover"),
 			childtest.Delete(cephFS),
 			childtest.Gone(cephFS),
 			cephHas("myfs-metadata"),

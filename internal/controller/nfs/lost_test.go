@@ -15,7 +15,7 @@ func TestLostPoolWaitsForAcceptance(t *testing.T) {
 		childtest.Create(n),
 		childtest.ByHand(config.Set("global", "mon_allow_pool_delete", "true", false)),
 		childtest.LosePool(ganesha.Pool),
-		childtest.Expect(n, "Ready", loss.ReasonPool, "pool .nfs"),
+		childtest.Expect(n, "Ready", loss.Reason, "pool .nfs"),
 		childtest.AcceptLoss(n),
 		ready(n),
 	)

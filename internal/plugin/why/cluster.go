@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/storage/loss"
 )
 
 // cluster explains the CephCluster of a namespace: the operator's reports and Ceph's health checks.
@@ -101,7 +102,7 @@ func (q *inquiry) wholeCluster(namespace string) *Finding {
 		return &f
 	}
 	f.DependsOn = slices.Clone(f.DependsOn)
-	f.needs(q.knownDefects(namespace)...)
+	f.needs(q.knownDefects(namespace)...).needs(q.lostStorage(namespace)...)
 	if len(f.rootProblems()) > 0 {
 		return f.needs(q.mistakesInResources(namespace)...).needs(q.stuckPVCs(namespace, onlyName).nilIfOK())
 	}
@@ -189,6 +190,17 @@ func (q *inquiry) troubledResources(namespace string) *Finding {
 	return f.needs(explainFew(slices.Concat(deleted, others), func(obj *unstructured.Unstructured) *Finding {
 		return q.resource(obj.GetKind(), namespace, obj.GetName()).anyProblemAsWarning()
 	})...)
+}
+
+// lostStorage returns the resources that have lost data in Ceph. Unlike their other troubles, that is a problem of the whole cluster.
+func (q *inquiry) lostStorage(namespace string) (findings []*Finding) {
+	for _, obj := range q.resourcesOf(namespace, clusterKinds...).items {
+		ready := meta.FindStatusCondition(kube.Conditions(obj), names.ConditionReady)
+		if ready != nil && ready.Reason == loss.Reason {
+			findings = append(findings, newFinding(kit.Name(obj)).setFromOperator(Problem, namespace, ready.Message))
+		}
+	}
+	return findings
 }
 
 // mistakesInResources warns of the resources that were deleted while in use, or whose spec is invalid. Unlike their other

@@ -16,18 +16,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Reasons of the report.
-const (
-	ReasonPool           = "PoolNotFound"
-	ReasonRadosNamespace = "RadosNamespaceNotFound"
-	ReasonFilesystem     = "FilesystemNotFound"
-	ReasonGroup          = "SubVolumeGroupNotFound"
-)
+// Reason is that of the condition Ready of a resource that has lost storage.
+const Reason = "StorageLost"
 
 // Loss is one pool, RADOS namespace, filesystem or subvolume group that is gone.
 type Loss struct {
-	// Reason is one of this package's reasons, and Message says what has happened: "pool vms (ID 2) was deleted in Ceph".
-	Reason, Message string
+	// Message says what has happened: "pool vms (ID 2) was deleted in Ceph".
+	Message string
 	// ID is the entry of the annotation that accepts the loss. The replacement gets another ID, so an annotation that is left
 	// in place accepts no later loss.
 	ID string
@@ -64,7 +59,7 @@ func (l List) Wait(obj kit.Object, affected kit.Blockers) *kit.Wait {
 	if undo := l[first].Undo; undo != "" {
 		hint = undo + "; or, " + hint
 	}
-	return &kit.Wait{Reason: l[first].Reason, Message: message, Hint: string(hint), Blocked: true, For: 10 * time.Second}
+	return &kit.Wait{Reason: Reason, Message: message, Hint: string(hint), Blocked: true, For: 10 * time.Second}
 }
 
 // InfoInstance is the key of status.info that shows that a RADOS namespace or subvolume group has existed. Ceph gives them no ID.
@@ -81,9 +76,9 @@ func FormerInstance(poolID int) string { return strconv.Itoa(poolID) + "-0" }
 
 // OfInstance returns the loss of a namespace or group that Ceph does not have. what names it, and instance is its InfoInstance.
 // There is no loss if it has never been in the pool with that ID: the loss of an earlier pool is reported by the pool's resource.
-func OfInstance(reason, what, instance string, poolID int) List {
+func OfInstance(what, instance string, poolID int) List {
 	if !strings.HasPrefix(instance, strconv.Itoa(poolID)+"-") {
 		return nil
 	}
-	return List{{Reason: reason, Message: what + " was deleted in Ceph", ID: instance}}
+	return List{{Message: what + " was deleted in Ceph", ID: instance}}
 }

@@ -120,7 +120,7 @@ func (s State) Lost(name string, known Evidence) loss.List {
 		return nil
 	}
 
-	lost := loss.Loss{Reason: loss.ReasonPool, ID: fmt.Sprint("pool-", id)}
+	lost := loss.Loss{ID: fmt.Sprint("pool-", id)}
 	newName, renamed := s.NameOf(id)
 	switch {
 	case id == 0:

@@ -42,7 +42,7 @@ func TestLostPoolOfAStoreWaitsForAcceptance(t *testing.T) {
 			f.play(
 				childtest.Create(boundBucket(store)),
 				c.lose,
-				childtest.Expect(store, "Ready", loss.ReasonPool, c.want, "ObjectBucketClaim shop/photos"),
+				childtest.Expect(store, "Ready", loss.Reason, c.want, "ObjectBucketClaim shop/photos"),
 				childtest.AcceptLoss(store),
 				isReady(store),
 			)
@@ -55,7 +55,7 @@ func TestLostPoolOfAZoneNamesTheClaimsOfItsStores(t *testing.T) {
 	f.play(
 		childtest.Create(boundBucket(store)),
 		childtest.LosePool("east.rgw.buckets.data"),
-		childtest.Expect(zone, "Ready", loss.ReasonPool, "ObjectBucketClaim shop/photos"),
+		childtest.Expect(zone, "Ready", loss.Reason, "ObjectBucketClaim shop/photos"),
 		shows(inventory, "!pool east.rgw.buckets.data"),
 	)
 }

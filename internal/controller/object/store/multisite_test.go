@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/storage/copies"
+	"github.com/castellan-storage/castellan/internal/storage/loss"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
@@ -376,7 +377,7 @@ func TestLostPoolsAreNotReplaced(t *testing.T) {
 	f, zone, store := runningSecondary(t)
 	f.play(
 		childtest.LosePool("east.rgw.meta"),
-		childtest.Expect(zone, "Ready", ReasonNoPool),
+		childtest.Expect(zone, "Ready", loss.Reason),
 		childtest.Expect(store, "Ready", ReasonZoneNotReady),
 		childtest.LosePool(rgw.RootPool),
 		childtest.Expect(newRealm(""), "Ready", ReasonNoRealm, "east"),

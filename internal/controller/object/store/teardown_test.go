@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
+	"github.com/castellan-storage/castellan/internal/storage/loss"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
@@ -192,7 +193,7 @@ func TestLostMetadataBlocksDeletion(t *testing.T) {
 		f.play(
 			write(ceph.Object{Pool: "my-store.rgw.buckets.data", Name: "photo"}),
 			childtest.LosePool(lost),
-			childtest.Expect(store, "Ready", ReasonNoPool, lost),
+			childtest.Expect(store, "Ready", loss.Reason, lost),
 			childtest.Delete(store),
 			childtest.Expect(store, blocked, ReasonUnknownData),
 			intact(),
