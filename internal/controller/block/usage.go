@@ -173,7 +173,8 @@ func (u *usage) readImages(ctx context.Context, reader images.Reader, location i
 func (u *usage) readPool(ctx context.Context, objects ceph.Objects, state pools.State, detail pool.Detail) error {
 	switch {
 	case state.HasUsersNoDelete(detail):
-		u.Protection = cephv1.WithHint("it has a nodelete flag that the operator has not set", "run kubectl castellan ceph osd pool set "+detail.Name+" nodelete false")
+		u.Protection = cephv1.WithHint("it has a nodelete flag that the operator has not set",
+			"run kubectl castellan ceph osd pool set "+detail.Name+" nodelete false")
 	case state.Option("mon_allow_pool_delete") == "false":
 		u.Protection = cephv1.WithHint("mon_allow_pool_delete is false", "set it to true in spec.cephConfig.global of the CephCluster")
 	}

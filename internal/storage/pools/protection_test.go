@@ -67,3 +67,12 @@ func TestPoolsOfAnExternalClusterAreLeftAlone(t *testing.T) {
 		t.Errorf("actions = %v, want none", do)
 	}
 }
+
+// A store whose deletion is blocked would otherwise protect the root pool again each time that another deleted store releases it.
+func TestDeletedResourceProtectsNothing(t *testing.T) {
+	state := stateWith(map[string]int{"vms": 2}, 0)
+	state.Releasing = true
+	if do := state.ProtectShared("vms"); len(do) > 0 {
+		t.Errorf("actions = %v, want none", do)
+	}
+}
