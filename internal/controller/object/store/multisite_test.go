@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/storage/copies"
+	"github.com/castellan-storage/castellan/internal/storage/loss"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
@@ -375,10 +376,10 @@ func TestManualFailoverIsKept(t *testing.T) {
 func TestLostPoolsAreNotReplaced(t *testing.T) {
 	f, zone, store := runningSecondary(t)
 	f.play(
-		deletePool("east.rgw.meta"),
-		childtest.Expect(zone, "Ready", ReasonNoPool),
+		childtest.LosePool("east.rgw.meta"),
+		childtest.Expect(zone, "Ready", loss.Reason),
 		childtest.Expect(store, "Ready", ReasonZoneNotReady),
-		deletePool(rgw.RootPool),
+		childtest.LosePool(rgw.RootPool),
 		childtest.Expect(newRealm(""), "Ready", ReasonNoRealm, "east"),
 		shows(inventory, "!pool .rgw.root", "!pool east.rgw.meta"),
 	)
