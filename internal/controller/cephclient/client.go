@@ -47,6 +47,13 @@ const (
 	infoOwner = "owner"
 )
 
+// revocationDelay is how long the key of a deleted CephClient stays valid. To a GitOps tool, a rename is a deletion and a
+// creation, in either order. The delay is short, because a deletion is also how a leaked key is revoked.
+const revocationDelay = time.Minute
+
+// reasonRevocationDelay is the reason of the wait during that time.
+const reasonRevocationDelay = "RevocationDelayed"
+
 // secretType is the type that Rook gives its Secrets.
 const secretType = "kubernetes.io/rook"
 
@@ -59,6 +66,7 @@ type controller struct{ reader access.Reader }
 
 // state is what Observe has read for one CephClient.
 type state struct {
+	Now time.Time
 	// Entities are all cephx users of the cluster. The slice is shared between reconciles, and must not be modified.
 	Entities []auth.Entity
 	// Secret is the Secret that the spec names, or nil.
@@ -122,6 +130,7 @@ func ownsSecret(obj *cephv1.CephClient, secret *corev1.Secret) bool {
 func (controller) New() *cephv1.CephClient { return &cephv1.CephClient{} }
 
 func (c controller) Observe(ctx context.Context, obj *cephv1.CephClient, cluster access.Cluster) (observed state, err error) {
+	observed.Now = kit.Now(ctx)
 	if observed.Entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
 		return observed, err
 	}
@@ -484,7 +493,18 @@ func (controller) Teardown(obj *cephv1.CephClient, cluster access.Cluster, obser
 			For:     2 * time.Second,
 		}}
 	}
-	return observed.planRelease(obj, cluster)
+
+	plan := observed.planRelease(obj, cluster)
+	left := obj.DeletionTimestamp.Add(revocationDelay).Sub(observed.Now)
+	if len(plan.Do) > 0 && left > 0 {
+		return kit.Plan{Wait: &kit.Wait{
+			Reason:  reasonRevocationDelay,
+			Message: "the key of client." + heldUser(obj) + " stays valid for one minute, in which another CephClient can take it over",
+			Hint:    kit.UndoDeletion(obj, cephv1.SchemeGroupVersion.WithKind("CephClient"), ""),
+			For:     min(left, 5*time.Second),
+		}}
+	}
+	return plan
 }
 
 // planRelease removes the user that obj holds from Ceph, unless the user is the provider's or something else needs it.
