@@ -136,6 +136,7 @@ func Ceph(d Deps) []kit.Definition {
 		objectuser.DefineAccounts(r, stores),
 		claim.Define(r, stores, d.Namespaces),
 		claim.DefineBuckets(),
+		claim.DefineExpiry(r, stores, d.Namespaces),
 		notification.DefineTopics(r, stores),
 		notification.Define(r, stores, d.Namespaces),
 		rgwstore.DefineRealm(r, stores),

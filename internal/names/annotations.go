@@ -423,17 +423,18 @@ const (
 // Annotations for undeleting PVCs.
 const (
 	// KeepDeletedAnnotation is how long the class's volumes are kept after their PVC is deleted: a number and one of
-	// the units s, m, h and d, such as "7d".
+	// the units s, m, h and d, such as "7d". For a class of buckets, the default is "3d", and "0s" is valid too.
 	// +on=StorageClass +setBy=user +see=guides/undelete.md
 	KeepDeletedAnnotation = Prefix + "keep-deleted-for"
 
 	// KeepDeletedLimitAnnotation limits the total capacity of the class's deleted volumes per namespace. Once a
-	// namespace reaches the limit, its new volumes are not protected. The default is "100Gi".
+	// namespace reaches the limit, its new volumes are not protected. For a class of buckets, it limits the size of
+	// the kept buckets, and new claims wait. The default is "100Gi".
 	// +on=StorageClass +setBy=user +see=guides/undelete.md
 	KeepDeletedLimitAnnotation = Prefix + "keep-deleted-limit"
 
-	// ExpiresAtAnnotation is the time at which the volume of a deleted PVC is removed.
-	// +on=PersistentVolume +setBy=operator, user +see=guides/undelete.md
+	// ExpiresAtAnnotation is the time at which the volume of a deleted PVC, or the bucket of a deleted claim, is removed.
+	// +on=PersistentVolume, ObjectBucket +setBy=operator, user +see=guides/undelete.md
 	ExpiresAtAnnotation = Prefix + "expires-at"
 
 	// UndeletingAnnotation names the PVC that an unfinished undelete creates, as namespace/name. The volume does not

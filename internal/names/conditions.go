@@ -282,6 +282,11 @@ const (
 	// +on=ObjectBucket +polarity=healthy +see=reference/invalid-objects.md
 	ConditionReadable = "Readable"
 
+	// ConditionOnSchedule is True while a kept bucket waits for its expiry. It is False while the bucket is being purged, or
+	// something holds that up.
+	// +on=ObjectBucket +polarity=info +see=reference/deletion.md
+	ConditionOnSchedule = "OnSchedule"
+
 	// ConditionAvailable is True while the driver runs. Unlike Ready, it is not True for a driver that is not meant to
 	// run.
 	// +on=CephCOSIDriver +polarity=healthy

@@ -77,6 +77,11 @@ const (
 	// +on=PersistentVolume +setBy=operator +see=guides/undelete.md
 	DeletedPVCLabel = Prefix + "deleted-pvc"
 
+	// KeptForLabel marks the record of a bucket that has outlived its claim. It names the namespace whose claims get the
+	// bucket back.
+	// +on=ObjectBucket +setBy=operator, plugin +see=guides/bucket-claims.md
+	KeptForLabel = Prefix + "kept-for"
+
 	// RecreatingLabel names the controller that will recreate the deleted object from this copy.
 	// +on=Secret with the copy of a deleted Secret or ConfigMap +setBy=operator
 	RecreatingLabel = Prefix + "recreating"

@@ -2,11 +2,9 @@ package retention
 
 import (
 	"context"
-	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -20,26 +18,11 @@ import (
 // namespace had in use at one time, which its ResourceQuota bounds.
 
 const (
-	defaultLimit = 100 << 30 // 100Gi
 	// minCapacity is the least size, 1Gi, that a volume counts as. This also limits the number of volumes.
 	minCapacity = 1 << 30
 
 	limitHint = "raise " + names.KeepDeletedLimitAnnotation + " on the StorageClass, wait for an expiry, or run kubectl castellan volume purge"
 )
-
-// limitOf returns a class's limit in bytes. With an error, it returns the default.
-func limitOf(class *storagev1.StorageClass) (float64, error) {
-	text, set := class.Annotations[names.KeepDeletedLimitAnnotation]
-	if !set {
-		return defaultLimit, nil
-	}
-
-	limit, err := resource.ParseQuantity(text)
-	if err != nil || limit.AsApproximateFloat64() < minCapacity {
-		return defaultLimit, fmt.Errorf("%.20q is not a size of at least 1Gi", text)
-	}
-	return limit.AsApproximateFloat64(), nil
-}
 
 // namespacesAtLimit returns the namespaces whose deleted volumes of a class have reached its limit.
 func namespacesAtLimit(ctx context.Context, cache client.Reader, class *storagev1.StorageClass) (sets.Set[string], error) {
@@ -48,7 +31,7 @@ func namespacesAtLimit(ctx context.Context, cache client.Reader, class *storagev
 		return nil, err
 	}
 
-	limit, _ := limitOf(class) // Report shows an invalid limit
+	limit, _ := volumes.KeptLimit(class) // Report shows an invalid limit
 
 	// The sums are floats, because tenants choose the sizes, and could make integers overflow.
 	kept := map[string]float64{}

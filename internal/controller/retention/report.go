@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -65,7 +66,8 @@ func (r Report) findProblems(ctx context.Context) (found problems, err error) {
 	}
 
 	for _, class := range classes.Items {
-		if !metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) {
+		// Bucket claims report the annotations of their classes themselves.
+		if !metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) || strings.HasSuffix(class.Provisioner, names.BucketProvisioner) {
 			continue
 		}
 
@@ -109,7 +111,7 @@ func checkClass(class *storagev1.StorageClass) (problems []string) {
 	if _, err := volumes.ParseRetention(class.Annotations[names.KeepDeletedAnnotation]); err != nil {
 		problems = append(problems, fmt.Sprintf("%s of StorageClass %s: %v, so new volumes are not protected", names.KeepDeletedAnnotation, class.Name, err))
 	}
-	if _, err := limitOf(class); err != nil {
+	if _, err := volumes.KeptLimit(class); err != nil {
 		problems = append(problems, fmt.Sprintf("%s of StorageClass %s: %v, so the default applies", names.KeepDeletedLimitAnnotation, class.Name, err))
 	}
 	return problems

@@ -92,9 +92,6 @@ func (u *undo) outcome(stillDeleted []*restoration) plugin.Outcome {
 		if r.Old.GetKind() == "CephObjectStoreAccount" {
 			notes = append(notes, u.describe(r.Old)+" gets a new root user, which is named after the resource's UID. The old one remains.")
 		}
-		if isPurging(r.Old) {
-			notes = append(notes, "The operator had begun to empty the bucket of "+u.describe(r.Old)+". The objects that it has deleted are lost.")
-		}
 	}
 	if len(u.alreadyGone) > 0 {
 		notes = append(notes, "Not restored: "+u.describeAlreadyGone()+".")
@@ -110,15 +107,6 @@ func (u *undo) outcome(stillDeleted []*restoration) plugin.Outcome {
 
 func (u *undo) describeAlreadyGone() string {
 	return "the deletion of " + kit.Few(u.describeAll(u.alreadyGone)) + " has finished"
-}
-
-// isPurging reports whether obj is a claim whose bucket is being emptied.
-func isPurging(obj *resource) bool {
-	conditions, _, _ := unstructured.NestedSlice(obj.Object, "status", "conditions")
-	return slices.ContainsFunc(conditions, func(condition any) bool {
-		fields, _ := condition.(map[string]any)
-		return fields["reason"] == bucketnames.ReasonPurging
-	})
 }
 
 // describe names a resource, with its namespace if that is not the command's.

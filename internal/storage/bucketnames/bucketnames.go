@@ -15,7 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Keys of an ObjectBucket's spec.additionalState. All but StateAccess and StateEndpoint are Rook's.
+// Keys of an ObjectBucket's spec.additionalState. All but StateAccess, StateEndpoint and StateMarker are Rook's.
 const (
 	StateStoreName      = "objectStoreName"
 	StateStoreNamespace = "objectStoreNamespace"
@@ -24,6 +24,9 @@ const (
 	StateAccess = "access"
 	// StateEndpoint is the parameter endpoint of the StorageClass, if it had one.
 	StateEndpoint = "endpoint"
+	// StateMarker is RGW's marker of the bucket. It identifies a bucket whose owner was not generated for the claim.
+	// Unlike the bucket's ID, the marker survives resharding.
+	StateMarker = "bucketMarker"
 )
 
 // Values of StateAccess.
@@ -69,6 +72,3 @@ func ClaimsOf(user string) (claims []types.NamespacedName, uid types.UID) {
 	}
 	return claims, types.UID(rest[hyphenBeforeUID+1:])
 }
-
-// ReasonPurging is the reason of a deleted claim while the objects of its bucket are being deleted.
-const ReasonPurging = "DeletingObjects"

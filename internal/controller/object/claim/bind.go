@@ -76,7 +76,7 @@ func (s state) bind() (plan kit.Plan) {
 	}
 
 	// The ObjectBucket is written before anything is created in the gateway, so that a deletion finds all of it.
-	plan.Do = s.updateClaim()
+	plan.Do = append(s.endRetention(), s.updateClaim()...)
 	switch {
 	case s.storedOB == nil:
 		created := s.configuredObjectBucket()

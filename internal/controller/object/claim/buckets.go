@@ -12,7 +12,7 @@ import (
 )
 
 // DefineBuckets returns the controller through which kit reports an unreadable ObjectBucket. All else
-// about ObjectBuckets is up to the controller of their claims.
+// about ObjectBuckets is up to the controllers of their claims and of kept buckets.
 func DefineBuckets() kit.Definition {
 	return kit.Define(buckets{}, kit.Options{
 		Name:        "objectbucket",

@@ -13,8 +13,6 @@ import (
 	"github.com/ceph/go-ceph/rgw/admin"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
@@ -63,10 +61,11 @@ func TestLifecycle(t *testing.T) {
 		callAs(keysOf(obc), "GET /photos/cat", "data"),
 
 		// The claim does not need its StorageClass any more.
+		keepFor("delete", "10s"),
 		remove(newClass("delete")),
 		bound(obc),
 
-		// The deletion waits for the gateway, and then removes everything.
+		// The deletion waits for the gateway, and the bucket's expiry then removes everything.
 		objectstoretest.Reachable(false),
 		shows(obc, `"phase":"Bound"`, objectstore.ReasonUnreachable),
 		remove(obc),
@@ -172,6 +171,7 @@ func TestRetainAndGrant(t *testing.T) {
 	old := objectstoretest.Secret("team", "old")
 	objectstoretest.Lifecycle(t, fixture,
 		// With Retain, the bucket outlives its claim, but the key does not.
+		keepFor("retain", "10s"),
 		create(first),
 		callAs(keysOf(first), "PUT /photos/cat data"),
 		objectstoretest.Copy(keysOf(first), old),
@@ -179,7 +179,7 @@ func TestRetainAndGrant(t *testing.T) {
 		gone(first),
 		callAs(old, "GET /photos/cat", "InvalidAccessKeyId"),
 
-		// A new claim does not get the bucket just by naming it.
+		// Once its record has expired, a new claim does not get the bucket just by naming it.
 		create(again),
 		expect(again, "Ready", ReasonNotOwned),
 		remove(again),
@@ -223,11 +223,12 @@ func TestSharedBucket(t *testing.T) {
 		callAs(keysOf(owner), "GET /photos?policy", `"own"`, "obc-team-a", "!user/ann"),
 
 		// The bucket is deleted only after its last grant.
+		keepFor("delete", "0s"),
 		remove(owner),
-		expect(owner, deletion, kit.ReasonHasDependents, "team/a"),
+		gone(owner),
+		recordReports(kit.ReasonHasDependents, "team/a"),
 		callAs(keysOf(guest), "GET /photos/cat"),
 		remove(guest),
-		gone(owner),
 		call(asAdmin, getPhotos, "NoSuchBucket"),
 		call(asAdmin, listUsers, "ann", "!obc-"),
 	)
@@ -268,10 +269,11 @@ func TestBucketOwner(t *testing.T) {
 		bound(obc),
 		callAs(keysOf(obc), "PUT /photos/dog data"),
 
-		// The deletion removes the bucket, but neither user.
+		// The purge removes the bucket, but neither user.
 		configure(obc),
 		remove(obc),
 		gone(obc),
+		purgeKept(),
 		call(asAdmin, getPhotos, "NoSuchBucket"),
 		call(asAdmin, listUsers, `"ann"`, `"bo"`, "!obc-"),
 	)
@@ -395,7 +397,7 @@ func TestOnlyItsOwnBucketIsDeleted(t *testing.T) {
 		"class changed":      {create(newClaim("app", "retain", "photos")), change(obc, `spec: {storageClassName: delete}`), expect(obc, "Ready", kit.ReasonInvalidSpec)},
 		"spec redirected":    {create(victim), create(attacker), change(obc, `spec: {bucketName: photos, objectBucketName: obc-team-victim}`), shows(addressOf(obc), "!photos")},
 		"store removed":      {create(obc), remove(objectstoretest.Store())},
-		"relinked during deletion": {create(obc), objectstoretest.Do("race", func(_ context.Context, f *objectstoretest.Fixture) error {
+		"relinked during deletion": {create(obc), callAs(keysOf(obc), "PUT /photos/cat data"), objectstoretest.Do("race", func(_ context.Context, f *objectstoretest.Fixture) error {
 			// The bucket changes its owner between the listing of its objects and the check that follows it.
 			f.Intercept = func(r *http.Request) (err error) {
 				if strings.HasSuffix(strings.Join(f.Requests, ","), "GET /photos,GET /admin/bucket") {
@@ -408,6 +410,7 @@ func TestOnlyItsOwnBucketIsDeleted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fixture(t).Play(t, slices.Concat([]kittest.Act{call(asAdmin, addAnn)}, acts, []kittest.Act{
+				keepFor("delete", "0s"),
 				remove(obc),
 				gone(obc),
 				gone(recordOf(obc)),
@@ -462,6 +465,7 @@ func TestLargeBucketIsDeletedInBatches(t *testing.T) {
 			t.Error("the bucket was deleted through Admin Ops, which a secondary zone does not forward to the master")
 		}
 		if r.Method == http.MethodDelete && r.URL.Path == "/photos" {
+			api, _ := asOwner(r.Context(), f.RGW, &bucket) // the claim's key is revoked; the listing shows an error
 			if page, err := api.ListObjectVersions(r.Context(), &s3.ListObjectVersionsInput{Bucket: &bucket.Bucket}); err != nil || len(page.Versions)+len(page.DeleteMarkers) > 0 {
 				t.Errorf("the listing before the bucket is deleted = %+v, %v, want it empty", page, err)
 			}
@@ -472,6 +476,7 @@ func TestLargeBucketIsDeletedInBatches(t *testing.T) {
 		callAs(keysOf(obc), "DELETE /photos/marker"),
 		remove(obc),
 		gone(obc),
+		purgeKept(),
 		call(asAdmin, getPhotos, "NoSuchBucket"),
 	)
 	if n := strings.Count(strings.Join(f.Requests, ","), "POST /photos"); n != 3 {
@@ -710,6 +715,7 @@ func TestEndpointWithoutAStore(t *testing.T) {
 			call(asAdmin, getPhotos),
 			create(key),
 			gone(obc),
+			purgeKept(),
 			call(asAdmin, getPhotos, "NoSuchBucket"),
 		)
 	}
@@ -767,7 +773,8 @@ func TestSharerInAnotherStoreOfTheRealm(t *testing.T) {
 		create(guest),
 		change(recordOf(guest), `spec: {additionalState: {objectStoreName: second}}`),
 		remove(owner),
-		expect(owner, deletion, kit.ReasonHasDependents, "team/guest"),
+		purgeKept(),
+		recordReports(kit.ReasonHasDependents, "team/guest"),
 		call(asAdmin, getPhotos),
 	)
 }
@@ -861,20 +868,19 @@ func TestObjectLockBlocksDeletion(t *testing.T) {
 			"<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>"),
 		callAs(keysOf(obc), "PUT /photos/cat data"),
 	)
-	f.Play(t, change(obc, `metadata: {annotations: {`+names.ForceDeletionAnnotation+`: "true"}}`)) // no time passes below
 
-	// The deletion is retried for ever, so no scenario would end.
-	err := f.Client.Delete(t.Context(), obc)
-	runner := f.World.Drivers[0](f.World.Env)
-	for i := 0; i < 3 && err == nil; i++ {
-		_, err = runner.Reconcile.Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(obc)})
-	}
-	if err == nil || !strings.Contains(err.Error(), "object lock") {
-		t.Errorf("the reconcile returned %v, want an error that names the object lock", err)
-	}
+	// The purge is retried for ever, so no scenario would end.
+	purge := childtest.Together(purgeKept(), childtest.ReconcileFor(3))
+	purge.ReadOnly = true
+	reported := recordReports(kit.ReasonFailed, "object lock")
+	reported.ReadOnly = true
 	f.Play(t,
-		change(recordOf(obc), `spec: {reclaimPolicy: Retain}`),
+		remove(obc),
 		gone(obc),
+		purge,
+		reported,
+		retainKept(),
+		nothingIsKept(),
 		call(asAdmin, getPhotos, `"num_objects":1`),
 	)
 }

@@ -5,6 +5,7 @@
 // claim's UID, which proves whose it is.
 //
 // The package uses these terms:
+//   - A kept bucket has outlived its claim. Its record is an ObjectBucket of its own: see package keptbuckets.
 //   - The generated user is the RGW user that is created for one claim.
 //   - A bucketOwner is an existing RGW user that spec.additionalConfig names in place of the generated user.
 //   - A grant is a claim whose StorageClass names an existing bucket. It may use the objects, but does not own the bucket.
@@ -42,6 +43,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
+	"github.com/castellan-storage/castellan/internal/storage/keptbuckets"
 )
 
 // Reasons of waits, in addition to those of packages objectstore and child.
@@ -50,10 +52,12 @@ const (
 	ReasonNoBucket = "BucketNotFound"
 	ReasonNotOwned = "BucketNotOwned"
 	ReasonRefused  = "GatewayRefusesSetting"
-	ReasonPurging  = bucketnames.ReasonPurging
+	ReasonPurging  = "DeletingObjects"
 
-	ReasonRenameWindow = "AwaitingRenamedClaim"
-	// ReasonKept is the event of a deleted claim whose bucket stays for another claim.
+	ReasonNotKept   = "BucketCannotBeKept"
+	ReasonKeptLimit = "KeptBucketsOverLimit"
+	ReasonKeyInUse  = "KeyInUse"
+	// ReasonKept is the event of a deleted claim whose bucket is kept.
 	ReasonKept = "BucketKept"
 )
 
@@ -103,8 +107,8 @@ func Define(reader access.Reader, stores *objectstore.Opener, namespaces []strin
 			return kube.KeysIn(ctx, cache, &bucketv1alpha1.ObjectBucketClaimList{}, ""), nil
 		},
 		Watches: append(objectstore.Watches(claimsOfStore),
-			kit.Watch{Object: &bucketClaim{}, Map: claimAndHeirs, When: kube.SpecChanged()},
-			kit.Watch{Object: &objectBucket{}, Map: claimOfBucket, When: kube.SpecChanged()},
+			kit.Watch{Object: &bucketClaim{}, Map: claimItself, When: kube.SpecChanged()},
+			kit.Watch{Object: &objectBucket{}, Map: claimsOfBucket, When: kube.SpecChanged()},
 			kit.Watch{Object: &storagev1.StorageClass{}, Map: claimsOfClass, When: kube.Changed()},
 			kit.Watch{Object: &corev1.Secret{}, Map: toOwner, When: edited},
 			kit.Watch{Object: &corev1.ConfigMap{}, Map: toOwner, When: edited},
@@ -122,33 +126,37 @@ func claimOf(ob *objectBucket) kit.Key {
 	return kit.Key{Namespace: ref.Namespace, Name: ref.Name}
 }
 
-// claimAndHeirs maps a claim to itself and, once it is deleted, to the claims that may take over its bucket.
-func claimAndHeirs(ctx context.Context, cache client.Reader, obj kit.Object) []kit.Key {
-	changed := obj.(*bucketClaim)
-	keys := []kit.Key{client.ObjectKeyFromObject(changed)}
-	if changed.DeletionTimestamp == nil {
-		return keys
+func claimItself(_ context.Context, _ client.Reader, obc kit.Object) []kit.Key {
+	return []kit.Key{client.ObjectKeyFromObject(obc)}
+}
+
+// claimsOfBucket maps an ObjectBucket to its claim. One that is Released or kept also concerns the unbound claims of its
+// namespace, which may be waiting for its bucket, or for room under the limit.
+func claimsOfBucket(ctx context.Context, cache client.Reader, obj kit.Object) []kit.Key {
+	ob := obj.(*objectBucket)
+	claim := claimOf(ob)
+	if keptbuckets.Is(ob) {
+		claim = keptbuckets.Record{ObjectBucket: ob}.Claim()
+	} else if ob.Status.Phase != bucketv1alpha1.ObjectBucketReleased {
+		return []kit.Key{claim}
 	}
 
-	// After a failed read, the waiting claims notice the deletion at their next poll.
-	list, _ := kube.List(ctx, cache, &bucketv1alpha1.ObjectBucketClaimList{}, client.InNamespace(changed.Namespace), client.UnsafeDisableDeepCopy)
+	// After a failed read, the waiting claims notice the change at their next poll.
+	keys := []kit.Key{claim}
+	list, _ := kube.List(ctx, cache, &bucketv1alpha1.ObjectBucketClaimList{}, client.InNamespace(claim.Namespace), client.UnsafeDisableDeepCopy)
 	for i := range list.Items {
-		if other := &list.Items[i]; other.Name != changed.Name && other.Spec.BucketName == changed.Spec.BucketName {
+		if other := &list.Items[i]; other.Status.Phase != bucketv1alpha1.ObjectBucketClaimBound {
 			keys = append(keys, client.ObjectKeyFromObject(other))
 		}
 	}
 	return keys
 }
 
-func claimOfBucket(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
-	return []kit.Key{claimOf(obj.(*objectBucket))}
-}
-
 func claimsOfStore(ctx context.Context, cache client.Reader, store kit.Key) (keys []kit.Key) {
 	// A failed read loses nothing, because the initial sync enqueues every claim.
 	list, _ := kube.List(ctx, cache, &bucketv1alpha1.ObjectBucketList{}, client.UnsafeDisableDeepCopy)
 	for i := range list.Items {
-		if ob := &list.Items[i]; objectstore.BindingOf(ob).Store == store {
+		if ob := &list.Items[i]; objectstore.BindingOf(ob).Store == store && !keptbuckets.Is(ob) {
 			keys = append(keys, claimOf(ob))
 		}
 	}
@@ -246,9 +254,13 @@ func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucke
 	if src.storedOB != nil {
 		src.preferRecordedStore()
 	}
-	inScope := src.storeKey.Namespace == "" || len(c.namespaces) == 0 || slices.Contains(c.namespaces, src.storeKey.Namespace)
-	src.ours = src.ours && inScope
+	src.ours = src.ours && c.inScope(src.storeKey)
 	return src, nil
+}
+
+// inScope reports whether this operator serves a store, which may be unknown.
+func (c *controller) inScope(store kit.Key) bool {
+	return store.Namespace == "" || len(c.namespaces) == 0 || slices.Contains(c.namespaces, store.Namespace)
 }
 
 // preferRecordedStore overrides what the StorageClass says with what the stored ObjectBucket records. The class may have

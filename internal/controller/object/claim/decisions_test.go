@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/objectstore"
+	"github.com/castellan-storage/castellan/internal/storage/keptbuckets"
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
 )
@@ -25,8 +26,8 @@ type deletedClaim struct {
 	Ask string
 	// Other is the ObjectBucket of another claim.
 	Other *objectBucket
-	// LiveOnly is a claim that the cache does not have yet.
-	LiveOnly *bucketClaim
+	// Kept is the record that keeps the bucket, which the cache does not have yet. Its name is set by decide.
+	Kept *objectBucket
 	// Replies is keyed by the names of the requests: see RoundTrip.
 	Replies map[string]string
 	// Denied makes the request that Fails names answer AccessDenied, instead of getting no response.
@@ -90,7 +91,10 @@ func (f *deletedClaim) decide(ctx context.Context) (kit.Plan, error) {
 	case "Purge":
 		return kit.Plan{}, f.purge().Run(ctx, store)
 	}
-	c := &controller{reader: access.Reader{Cache: f.Reader(f.desiredOB, f.Other), Live: f.Reader(f.desiredOB, f.Other, f.LiveOnly)}}
+	if f.Kept != nil {
+		f.Kept.Name = keptbuckets.Name("photos", "m")
+	}
+	c := &controller{reader: access.Reader{Cache: f.Reader(f.desiredOB, f.Other), Live: f.Reader(f.desiredOB, f.Other, f.Kept)}}
 	f.now = decisiontest.Now
 	if f.desiredOB != nil {
 		f.err = c.observeDeletion(ctx, &f.state, store)

@@ -55,6 +55,8 @@ func fixture(t testing.TB) *objectstoretest.Fixture { return fixtureWith(t) }
 func fixtureWith(t testing.TB, others ...objectstoretest.Define) (f *objectstoretest.Fixture) {
 	f = objectstoretest.New(t, append(others, func(r access.Reader, stores *objectstore.Opener) kit.Definition {
 		return Define(r, stores, []string{childtest.Namespace})
+	}, func(r access.Reader, stores *objectstore.Opener) kit.Definition {
+		return DefineExpiry(r, stores, []string{childtest.Namespace})
 	})...)
 	f.Settings.Claims.AllowedConfig = strings.Join(bucketconfig.Known(), ",")
 	retain := newClass("retain")

@@ -29,18 +29,21 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
+	"github.com/castellan-storage/castellan/internal/storage/keptbuckets"
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
 
 // Keys of an ObjectBucket's spec.additionalState, in addition to those of package bucketnames.
 const (
 	// stateOwner is the key that Rook uses too. It is set if the user was not generated for the claim.
-	stateOwner = "bucketOwner"
-	// stateMarker is RGW's marker of the bucket. It identifies a bucket whose owner was not generated for the claim.
-	// Unlike the bucket's ID, the marker survives resharding.
-	stateMarker = "bucketMarker"
-	// stateHadClaimant is set to the UID of a deleted claim once another claim has named its bucket. See state.hadClaimant.
-	stateHadClaimant = "askedForAfterDeletionOf"
+	stateOwner  = "bucketOwner"
+	stateMarker = bucketnames.StateMarker
+	// stateRetention is names.KeepDeletedAnnotation of the StorageClass, if it has one.
+	stateRetention = "keepDeletedFor"
+	// stateDeletedClaim and stateTakenBy are in the record of a kept bucket. They are the UIDs of the claim that has left the
+	// bucket, and of the one that is taking it over.
+	stateDeletedClaim = "deletedClaimUID"
+	stateTakenBy      = "takenByClaimUID"
 	// stateManaged lists the quotas, policy statements and lifecycle rules that come from the claim. See config.items.
 	stateManaged = "managed"
 )
@@ -79,10 +82,15 @@ type state struct {
 	policy policy
 	rules  []s3types.LifecycleRule
 
+	// kept is the record that keeps the bucket, or nil.
+	kept *objectBucket
+	// keptInNamespace are the records of the claim's namespace. They are read only if the claim has no ObjectBucket.
+	keptInNamespace []keptbuckets.Record
+
 	// userBuckets are the buckets of the generated user. This field and the next are read only during a deletion.
 	userBuckets []string
-	// others has sharers, heir, takenOver, otherClaimant and accidentSign.
-	others
+	// sharers are the bindings of the other claims that have the same bucket, and are not being deleted.
+	sharers []objectstore.Binding
 }
 
 func (s state) deleting() bool { return !s.claim.DeletionTimestamp.IsZero() }
@@ -197,16 +205,22 @@ func (c *controller) observeObjects(ctx context.Context, observed *state) (err e
 	case storeUnknown:
 		return kit.Terminal("spec.storageClassName", "%s has no parameter objectStoreName", kit.Name(observed.class))
 	default:
+		if observed.keptInNamespace, err = keptbuckets.List(ctx, c.reader.Cache, obc.Namespace); err != nil {
+			return err
+		}
 		if observed.desiredOB, err = observed.newObjectBucket(); err != nil {
 			return err
 		}
 	}
 	observed.desiredOB.Spec.ClaimRef.UID = obc.UID
 
-	// If the class and the ObjectBucket disagree, the bucket is kept. The ObjectBucket records that, because a prune
-	// may delete the class together with the claim.
-	if retains(observed.class) {
-		observed.desiredOB.Spec.ReclaimPolicy = observed.class.ReclaimPolicy
+	// The ObjectBucket records what the class says about a deletion, because a prune may delete the class together with the
+	// claim. If their reclaim policies disagree, the bucket is retained.
+	if class := observed.class; class != nil {
+		setState(observed.desiredOB, stateRetention, class.Annotations[names.KeepDeletedAnnotation])
+		if ptr.Deref(class.ReclaimPolicy, "") == corev1.PersistentVolumeReclaimRetain {
+			observed.desiredOB.Spec.ReclaimPolicy = class.ReclaimPolicy
+		}
 	}
 
 	observed.desiredOB.Spec.AdditionalState[bucketnames.StateStoreNamespace] = observed.storeKey.Namespace
@@ -241,6 +255,9 @@ func (s state) newObjectBucket() (*objectBucket, error) {
 		name = fmt.Sprintf("%.26s-%s", obc.Spec.GenerateBucketName, obc.UID)
 		if len(validation.IsDNS1123Subdomain(name)) > 0 {
 			return nil, kit.Terminal("spec.generateBucketName", "must be lowercase letters, digits, '.' and '-'")
+		}
+		if kept, found := s.bucketKeptForClaim(); found {
+			name = kept
 		}
 	}
 	if !bucketName.MatchString(name) {
@@ -301,10 +318,7 @@ func (c *controller) observeGateway(ctx context.Context, observed *state) error 
 	}
 	observed.endpoint = endpoint
 
-	if observed.user, err = store.User(ctx, observed.User); err != nil {
-		return err
-	}
-	if observed.bucket, err = store.Bucket(ctx, observed.Bucket); err != nil {
+	if err := observed.readUserAndBucket(ctx, store); err != nil {
 		return err
 	}
 
@@ -331,8 +345,17 @@ func (c *controller) observeGateway(ctx context.Context, observed *state) error 
 	if err != nil {
 		return err
 	}
-	if err := c.takeOverIfAllowed(ctx, observed, store); err != nil {
+	if observed.class != nil {
+		observed.config.ignored = append(observed.config.ignored, classProblems(observed.class)...)
+	}
+
+	if err := observed.readKept(ctx, c.reader.Cache); err != nil {
 		return err
+	}
+	if observed.storedOB == nil && !observed.Granted {
+		if err := c.observeNewClaim(ctx, observed, store); err != nil {
+			return err
+		}
 	}
 
 	observed.successor = observed.user
@@ -346,6 +369,23 @@ func (c *controller) observeGateway(ctx context.Context, observed *state) error 
 	}
 
 	return observed.observeSettings(ctx, store)
+}
+
+// readUserAndBucket sets s.user and s.bucket.
+func (s *state) readUserAndBucket(ctx context.Context, store *objectstore.Store) (err error) {
+	if s.user, err = store.User(ctx, s.User); err != nil {
+		return err
+	}
+	s.bucket, err = store.Bucket(ctx, s.Bucket)
+	return err
+}
+
+// readKept sets s.kept.
+func (s *state) readKept(ctx context.Context, from client.Reader) (err error) {
+	if s.bucket != nil {
+		s.kept, err = kube.Lookup[objectBucket](ctx, from, kit.Key{Name: keptbuckets.Name(s.Bucket, s.bucket.Marker)})
+	}
+	return err
 }
 
 // observeRotatedKey finds the new key of a bucketOwner whose CephObjectStoreUser is in a key rotation, so that the claim

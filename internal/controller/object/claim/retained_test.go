@@ -34,7 +34,8 @@ func TestRestoredNamespaceGetsItsRetainedBucket(t *testing.T) {
 	old := objectstoretest.Secret("team", "old")
 	refused := expect(obc, "Ready", ReasonNotOwned, "kubectl annotate storageclass delete "+names.BucketForAnnotation, "=photos")
 	objectstoretest.Lifecycle(t, fixture,
-		// The claim is deleted, and its bucket is retained.
+		// The claim is deleted, and its bucket is retained for longer than it is kept for the namespace.
+		keepFor("delete", "0s"),
 		create(obc),
 		callAs(keysOf(obc), "PUT /photos/cat data"),
 		change(recordOf(obc), `spec: {reclaimPolicy: Retain}`),
@@ -98,6 +99,7 @@ func TestRetainedBucketOfAnotherClaimNeedsConsent(t *testing.T) {
 	first := newClaim("app-two", "retain", "photos")
 	other := newClaim("app", "retain", "photos")
 	fixture(t).Play(t,
+		keepFor("retain", "0s"),
 		create(first),
 		remove(first),
 		create(other),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -14,15 +15,18 @@ import (
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/ceph/go-ceph/rgw/admin"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/objectstore"
+	"github.com/castellan-storage/castellan/internal/storage/keptbuckets"
 )
 
-// This file plans the deletion of a claim. File wanted.go decides whether the bucket is deleted with it.
+// This file plans the deletion of a claim. That deletes no objects: the purge at the end of this file is for expiry.go.
 
 // purgeBatch is the number of objects that one reconcile deletes. An overloaded gateway takes 50 ms
 // for each, and a batch must end within objectstore.RequestTimeout.
@@ -30,14 +34,14 @@ const purgeBatch = 100
 
 // observeDeletion reads what limits a deletion: other claims of the bucket, other buckets of the user, and the grant to revoke.
 func (c *controller) observeDeletion(ctx context.Context, observed *state, store *objectstore.Store) (err error) {
-	if err := c.observeOthers(ctx, observed); err != nil {
+	if err := observed.readKept(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live)); err != nil {
 		return err
 	}
-
-	if observed.user != nil && observed.userIsGenerated() {
-		if observed.userBuckets, err = store.Admin.ListUsersBuckets(ctx, observed.User); err != nil {
-			return err
-		}
+	if err := observed.readSharers(ctx, c.reader.Cache); err != nil {
+		return err
+	}
+	if err := observed.readUserBuckets(ctx, store); err != nil {
+		return err
 	}
 
 	// Only a grant on the bucket of another user has a policy statement to revoke.
@@ -50,6 +54,33 @@ func (c *controller) observeDeletion(ctx context.Context, observed *state, store
 	policyInaccessible := objectstore.HasCode(err, "AccessDenied") || noOwnerKey
 	if observed.userIsGenerated() && policyInaccessible {
 		return nil // deleting the user revokes the grant
+	}
+	return err
+}
+
+// readSharers sets s.sharers.
+func (s *state) readSharers(ctx context.Context, from client.Reader) error {
+	if s.bucket == nil {
+		return nil
+	}
+	list, err := kube.List(ctx, from, &bucketv1alpha1.ObjectBucketList{}, client.UnsafeDisableDeepCopy)
+	if err != nil {
+		return err
+	}
+
+	sharers, err := s.newRecord().Sharers(ctx, list.Items)
+	for _, ob := range sharers {
+		if ob.Name != s.desiredOB.Name && ob.Status.Phase != bucketv1alpha1.ObjectBucketReleased {
+			s.sharers = append(s.sharers, objectstore.BindingOf(ob))
+		}
+	}
+	return err
+}
+
+// readUserBuckets sets s.userBuckets.
+func (s *state) readUserBuckets(ctx context.Context, store *objectstore.Store) (err error) {
+	if s.user != nil && s.userIsGenerated() {
+		s.userBuckets, err = store.Admin.ListUsersBuckets(ctx, s.User)
 	}
 	return err
 }
@@ -67,9 +98,11 @@ func (*controller) Teardown(_ *bucketClaim, observed state) kit.Plan {
 			return observed.pinToStore(plan)
 		}
 
-		plan.Do = observed.deleteObjectBucket()
-		if observed.createdBucket() && observed.otherClaimant != "" && !observed.takenOver {
-			plan.Events = []kit.Event{{Reason: ReasonKept, Message: "bucket " + observed.Bucket + " is kept, because " + observed.otherClaimant + " names it"}}
+		plan.Do = deleteObjectBucket(observed.storedOB)
+		if observed.isKept() {
+			expiresAt, _ := keptbuckets.Record{ObjectBucket: observed.kept}.Expiry() // the record reports an invalid time
+			plan.Events = []kit.Event{{Reason: ReasonKept, Message: fmt.Sprintf("bucket %s is kept as %s; until %s, creating this claim again gets it back",
+				observed.Bucket, observed.kept.Name, expiresAt.Format(time.RFC3339))}}
 		}
 	}
 
@@ -87,39 +120,34 @@ func removeFinalizer(obj kit.Object) []kit.Action {
 	return edit(obj, func(obj kit.Object) { controllerutil.RemoveFinalizer(obj, bucketv1alpha1.Finalizer) })
 }
 
-func (s state) deleteObjectBucket() []kit.Action {
-	return append(removeFinalizer(s.storedOB), kit.Delete{Object: &objectBucket{Name: s.storedOB.Name, UID: s.storedOB.UID}})
+// deleteObjectBucket removes an ObjectBucket, unless it has changed since it was read.
+func deleteObjectBucket(ob *objectBucket) []kit.Action {
+	release := kit.Edit("", ob, func(ob *objectBucket) { controllerutil.RemoveFinalizer(ob, bucketv1alpha1.Finalizer) })
+	release.IfExists = true
+	return []kit.Action{release, kit.Delete{Object: &objectBucket{Name: ob.Name, UID: ob.UID}}}
 }
 
 // reclaim plans the next step in releasing the claim's bucket, grant and user. It returns an empty plan if none is left.
 func (s state) reclaim() kit.Plan {
 	var plan kit.Plan
-	deletesBucket := s.deletesBucket()
-	wait := s.deletionWait()
-	recordClaimant := s.recordClaimant()
+	sharesUser := slices.ContainsFunc(s.sharers, func(other objectstore.Binding) bool { return other.User == s.User })
+	sharesOwnership := slices.ContainsFunc(s.sharers, func(other objectstore.Binding) bool { return other.User == s.User && !other.Granted })
+	mustDecide := s.createdBucket() && !s.isKept()
 
-	// The order matters: each case is reached only when the steps above it are done or do not apply.
+	// The order matters: each case is reached only when the steps above it are done or do not apply. The bucket is recorded
+	// before the key is revoked, so that a claim whose bucket cannot be recorded keeps serving.
 	switch {
 	case s.storedOB.Status.Phase == bucketv1alpha1.ObjectBucketBound:
 		plan.Do = s.setPhase(bucketv1alpha1.ObjectBucketReleased)
-	case s.takenOver:
-		return kit.Plan{} // the bucket, its user and the key are now the other claim's
-	case len(recordClaimant) > 0:
-		plan.Do = recordClaimant
+	case sharesOwnership:
+		return kit.Plan{} // the bucket, its user and the key are the other claim's
 	// The bucket of a claim that was never bound is empty, and is deleted whatever the reclaim policy says.
-	case s.createdBucket() && s.neverUsed():
-		plan.Do = append(plan.Do, s.deleteBucket(keepObjects))
-	case wait != nil:
-		plan.Wait = wait
-	case deletesBucket && s.objectCount() > purgeBatch:
-		// One large bucket at a time leaves the store's other request slots free.
-		plan.Do = append(plan.Do, exclusive{s.purge(), "purge"})
-		plan.Wait = &kit.Wait{Reason: ReasonPurging, Message: fmt.Sprintf("bucket %s has %d objects left", s.Bucket, s.objectCount()), For: time.Millisecond}
-	case deletesBucket:
-		plan.Do = append(plan.Do, s.purge())
-		plan.Wait = &kit.Wait{Reason: ReasonPurging, Message: "deleting bucket " + s.Bucket, For: 10 * time.Millisecond}
+	case mustDecide && !s.neverUsed() && s.worthKeeping():
+		plan.Do = append(plan.Do, s.keepBucket())
+	case mustDecide:
+		plan.Do = append(plan.Do, s.deleteOrKeepBucket())
 	// Claims with the same bucketOwner share one statement, which goes with the last of them.
-	case s.policy.has(s.User) && len(s.sharers) == 0:
+	case s.policy.has(s.User) && !sharesUser:
 		plan.Do = s.revokeGrant()
 	case s.user == nil || !s.userIsGenerated():
 		return kit.Plan{} // the user is gone, or was not created for the claim
@@ -157,7 +185,7 @@ func (s state) rollBack() []kit.Action {
 	if s.user != nil {
 		do = append(do, rgwuser.Remove(s.User))
 	}
-	return append(do, s.deleteObjectBucket()...)
+	return append(do, deleteObjectBucket(s.storedOB)...)
 }
 
 // confirmBucket checks that the name still means the observed bucket, with the same owner.

@@ -35,6 +35,10 @@ func (p *Plan) convert(obj object, hosts, claimUIDs map[string]string) bool {
 		p.convertPVC(obj, hosts)
 	case bucketKind:
 		remove(obj, "spec claimRef resourceVersion")
+		// A kept bucket may have been given back since the backup, to a claim that is yet to be applied. So it never expires.
+		if obj.GetLabels()[names.KeptForLabel] != "" {
+			_ = unstructured.SetNestedField(obj.Object, "Retain", "spec", "reclaimPolicy") // the operator wrote the spec
+		}
 		// The restored claim gets a new UID, so the old one is removed from claimRef. But if the saved claim is not the one in
 		// claimRef, it is a later claim of the same name that was refused this bucket. The UID then stays, and keeps it refused.
 		if claimUIDs[ClaimOf(obj)] == fieldpath.String(obj, "spec", "claimRef", "uid") {
