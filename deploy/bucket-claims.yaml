@@ -25,11 +25,6 @@ rules:
   - apiGroups: [objectbucket.io]
     resources: [objectbucketclaims/finalizers]
     verbs: [update]
-  # A claim that is deleted only because its CRD is keeps its bucket.
-  - apiGroups: [apiextensions.k8s.io]
-    resources: [customresourcedefinitions]
-    resourceNames: [objectbucketclaims.objectbucket.io]
-    verbs: [get]
   - apiGroups: [ceph.rook.io]
     resources: [cephbucketnotifications, cephbuckettopics, cephobjectstoreusers]
     verbs: [get, list, watch, patch]

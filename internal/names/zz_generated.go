@@ -61,6 +61,7 @@ var conditions = []condition{
 	{"Synced", "healthy", false},
 	{"RotatingKeys", "info", false},
 	{"Readable", "healthy", false},
+	{"OnSchedule", "info", false},
 	{"Available", "healthy", false},
 	{"Consistent", "healthy", false},
 	{"DriverSupported", "info", false},

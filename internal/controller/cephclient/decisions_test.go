@@ -23,7 +23,7 @@ func TestTeardownDecisions(t *testing.T) {
 			obj := &cephv1.CephClient{DeletionTimestamp: &f.Deleted}
 			f.Now = decisiontest.Now
 			obj.Status.Info = map[string]string{infoUser: f.Held}
-			return decisiontest.Plan(controller{}.Teardown(obj, access.Cluster{}, f.state))
+			return decisiontest.Plan(controller{}.Teardown(obj, access.Cluster{Object: &cephv1.CephCluster{}}, f.state))
 		},
 	})
 }

@@ -416,11 +416,18 @@ func TestClaimKeepsServingWhenTheCRDsAreDeleted(t *testing.T) {
 			f.Play(t, create(obc), callAs(keysOf(obc), "PUT /photos/cat data"), objectstoretest.Copy(keysOf(obc), application))
 
 			f.World.Env.Client = refusingCreation{f.Client}
-			f.Play(t,
-				childtest.Together(remove(obc), remove(recordOf(obc))),
+			deleteCRDs := childtest.Together(
+				remove(obc),
+				remove(recordOf(obc)),
+				childtest.ReconcileFor(8),
 				expect(obc, deletion, ReasonNotKept, "restore-deleted"),
 				callAs(application, "GET /photos/cat", "data"),
 			)
+
+			// The record's creation is retried for ever, so no scenario would end.
+			if err := deleteCRDs.Do(t.Context(), f.World); err != nil {
+				t.Error(err)
+			}
 		})
 	}
 }
