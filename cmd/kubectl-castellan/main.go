@@ -94,7 +94,7 @@ func root() *cobra.Command {
 	cobra.EnableCommandSorting = false
 	addGroup(cmd, "Check and diagnose", statusCmd(c), healthCmd(c), whyCmd(c), verifyCmd(c), planCmd(c), multusCmd(c), bundleCmd(c), versionCmd(c))
 	addGroup(cmd, "Disks, nodes and daemons", osdCmd(c), nodeCmd(c), monsCmd(c), maintenanceCmd(c), clusterCmd(c), operatorCmd(c))
-	addGroup(cmd, "Volumes", volumeCmd(c), flattenCmd(c), subvolumeCmd(c), snapshotCmd(c), csiCmd(c))
+	addGroup(cmd, "Volumes and buckets", volumeCmd(c), bucketCmd(c), flattenCmd(c), subvolumeCmd(c), snapshotCmd(c), csiCmd(c))
 	addGroup(cmd, "Backup and disaster recovery", backupCmd(c), restoreCmd(c), restoreDeletedCmd(c), drCmd(c), multisiteCmd(c))
 	addGroup(cmd, "Ceph's tools", toolCmds(c)...)
 	addGroup(cmd, "Migration and removal", migrateCmd(c), rookCmd(c), destroyCmd(c))

@@ -29,6 +29,13 @@ func (v View) capacityFields() (fields []display.Field) {
 	if len(pools) > 0 {
 		fields = append(fields, display.Field{Label: "Usable", Value: usable(pools, len(v.Pools))})
 	}
+	if v.KeptBuckets > 0 {
+		fields = append(fields, display.Field{
+			Label:  "Kept buckets",
+			Value:  fmt.Sprintf("%s in %d bucket(s) of deleted claims", kit.Bytes(float64(v.KeptBytes)), v.KeptBuckets),
+			Remedy: "to list them, run kubectl castellan -n " + v.Cluster.Namespace + " bucket ls",
+		})
+	}
 	if v.SingleFault != nil {
 		fields = append(fields, display.Field{Label: "Single fault", Value: v.SingleFault.line()})
 	}

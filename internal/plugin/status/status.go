@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
+	"github.com/castellan-storage/castellan/internal/storage/keptbuckets"
 )
 
 // View holds the data that the status command prints.
@@ -39,6 +41,9 @@ type View struct {
 	Pools []capacity.Pool         `json:"pools,omitempty"`
 	// SingleFault is nil if the cluster is external, is stopped, or has never answered.
 	SingleFault *SingleFault `json:"singleFault,omitempty"`
+	// KeptBuckets and KeptBytes are the number and the size of the buckets that have outlived their claims.
+	KeptBuckets int    `json:"keptBuckets,omitempty"`
+	KeptBytes   uint64 `json:"keptBytes,omitempty"`
 	// Unreported is the number of OSDs that have not reported their size.
 	Unreported int `json:"unreportedOSDs,omitempty"`
 	// Problems are the errors of reads that have failed. What is wrong with the cluster is in Diagnosis.
@@ -113,7 +118,26 @@ func readKubernetes(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephC
 		view.Problems = append(view.Problems, "listing CSI drivers: "+err.Error())
 	}
 	view.Drivers = drivers.Items
+
+	view.readKeptBuckets(ctx, p)
 	return view
+}
+
+// readKeptBuckets counts the kept buckets in the cluster's stores.
+func (v *View) readKeptBuckets(ctx context.Context, p *plugin.Plugin) {
+	// The CRD may not be installed, and a user with access to only the cluster's namespace still gets a clean status.
+	records, err := keptbuckets.List(ctx, p.Client, "")
+	if err != nil && !meta.IsNoMatchError(err) && !apierrors.IsForbidden(err) {
+		v.Problems = append(v.Problems, "kept buckets: "+err.Error())
+	}
+
+	for _, record := range records {
+		if record.Store().Namespace == v.Cluster.Namespace {
+			bytes, _ := record.Size()
+			v.KeptBuckets++
+			v.KeptBytes += bytes
+		}
+	}
 }
 
 // setUnknown records that Ceph could not be asked. Of what the operator last reported, the health checks remain.

@@ -15,14 +15,19 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/osd"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
@@ -168,6 +173,31 @@ func TestStatusHidesWhatIsUnknown(t *testing.T) {
 				t.Errorf("%s: the status shows %q, want it left out:\n%s", name, outdated, &out)
 			}
 		}
+	}
+}
+
+func TestStatusShowsTheSpaceOfKeptBuckets(t *testing.T) {
+	scheme := runtime.NewScheme()
+	if err := bucketv1alpha1.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	v := sampleView()
+	record := func(name, storeNamespace string) *bucketv1alpha1.ObjectBucket {
+		ob := &bucketv1alpha1.ObjectBucket{Name: name, Labels: map[string]string{names.KeptForLabel: "shop"}}
+		ob.Spec.AdditionalState = map[string]string{"objectStoreNamespace": storeNamespace, "keptBytes": "1073741824"}
+		return ob
+	}
+	store, err := kittest.NewStore(scheme, record("a", v.Cluster.Namespace), record("b", v.Cluster.Namespace), record("c", "another-cluster"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	v.readKeptBuckets(t.Context(), &plugin.Plugin{Client: store.Client()})
+
+	var out strings.Builder
+	const want = "2 GiB in 2 bucket(s) of deleted claims"
+	if err := v.Render(&out); err != nil || !strings.Contains(out.String(), want) {
+		t.Errorf("want %q in the status, got %v and:\n%s", want, err, &out)
 	}
 }
 
