@@ -114,6 +114,9 @@ func (c *classRun) copyClass(ctx context.Context, suffix string, mode *storagev1
 	}
 	temporary.Name = c.copyName(c.class.Name + suffix)
 	c.markAsCopy(temporary)
+	if isBucketClass(c.class) {
+		temporary.Annotations = map[string]string{names.KeepDeletedAnnotation: "0s"} // the test object is worthless
+	}
 	return temporary, c.create(ctx, temporary)
 }
 

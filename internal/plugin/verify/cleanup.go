@@ -15,6 +15,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/storage/keptbuckets"
 )
 
 // provisioningGrace is how long an interrupted run waits for volumes that are being created.
@@ -114,8 +115,8 @@ func discoveryFailure(namespace *corev1.Namespace) string {
 	return failure
 }
 
-// removeRest names the PersistentVolumes of the emptied namespace that still exist, as something to wait for. Once there are
-// none, it deletes the copies of classes and returns "".
+// removeRest names the PersistentVolumes and buckets of the emptied namespace that still exist, as something to wait for. Once
+// there are none, it deletes the copies of classes and returns "".
 func (r *run) removeRest(ctx context.Context) (pending string, _ error) {
 	var volumes []string
 	err := kube.Each(ctx, r.Client, &corev1.PersistentVolumeList{}, func(pv *corev1.PersistentVolume) {
@@ -125,6 +126,14 @@ func (r *run) removeRest(ctx context.Context) (pending string, _ error) {
 	})
 	if err != nil || len(volumes) > 0 {
 		return "the deletion of " + kit.Few(volumes), err
+	}
+
+	buckets, err := keptbuckets.List(ctx, r.Client, r.namespace.Name)
+	if err != nil && !meta.IsNoMatchError(err) {
+		return "", err
+	}
+	if len(buckets) > 0 {
+		return "the deletion of bucket " + buckets[0].Bucket(), nil
 	}
 	return "", errors.Join(r.deleteCopies(ctx, &storagev1.StorageClassList{}), r.deleteCopies(ctx, snapshotClassList()))
 }

@@ -181,7 +181,11 @@ func (c *cluster) checkIsolation(t *testing.T) {
 		owned := len(obj.GetOwnerReferences()) == 1 && obj.GetOwnerReferences()[0].Name == namespace
 		switch obj := obj.(type) {
 		case *storagev1.StorageClass:
-			safe = owned && *obj.ReclaimPolicy == corev1.PersistentVolumeReclaimDelete && len(obj.Annotations) == 0
+			keepsNothing := len(obj.Annotations) == 0
+			if isBucketClass(obj) {
+				keepsNothing = obj.Annotations["castellan.ceph.io/keep-deleted-for"] == "0s"
+			}
+			safe = owned && *obj.ReclaimPolicy == corev1.PersistentVolumeReclaimDelete && keepsNothing
 		case *unstructured.Unstructured:
 			safe = safe || (owned && obj.Object["deletionPolicy"] == "Delete")
 		case *corev1.PersistentVolumeClaim:
