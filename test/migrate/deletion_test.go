@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -157,6 +158,7 @@ func TestDeletionOfEveryKind(t *testing.T) {
 		f.expectRecreated("mds-myfs-b")
 
 		t.Log("everything goes once nothing blocks")
+		f.now = f.now.Add(time.Minute) // the key of a CephClient stays for that long
 		for _, pv := range volumes {
 			f.check(f.Client.Delete(ctx, pv))
 		}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/restoredeleted"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
@@ -59,6 +60,8 @@ type gitSubject struct {
 	// mayLose matches the assets that may go with the resource, or with unused resources of its kind.
 	// They are not data, and no volume needs them.
 	mayLose string
+	// regains matches the assets that may go with the resource, but that the revert must bring back.
+	regains string
 }
 
 var gitSubjects = map[string]gitSubject{
@@ -81,7 +84,7 @@ var gitSubjects = map[string]gitSubject{
 	"CephBucketTopic":              {name: "events", neededBy: "uploads"},
 	"CephBucketNotification":       {name: "uploads"},
 	"CephCOSIDriver":               {name: "ceph-cosi-driver", mayLose: "cosi"},
-	"ObjectBucketClaim":            {name: "photos", neededBy: "bucket photos"},
+	"ObjectBucketClaim":            {name: "photos", regains: "^claim "},
 	"ObjectBucket":                 {name: "obc-rook-ceph-photos"},
 	"Driver":                       {name: rbdDriver, neededBy: "shop/block"},
 	"OperatorConfig":               {name: "ceph-csi-operator-config", neededBy: "shop/block"},
@@ -139,6 +142,30 @@ func TestEveryKindSurvivesGit(t *testing.T) {
 			shared = nil
 		}
 	}
+
+	// A renamed claim without a bucketName gets a new bucket, so only the revert leads back to the objects.
+	t.Run("ObjectBucketClaim with generateBucketName", func(t *testing.T) {
+		if shared == nil {
+			shared = new(inUse(parent))
+		}
+		shared.T = t
+
+		g := &gitChange{gitOps: *shared, kind: "ObjectBucketClaim", gitSubject: gitSubject{name: "scans", regains: "^claim "}}
+		g.runRow(rows[g.kind])
+	})
+}
+
+// No volume names the client, so nothing shows that its key is in use. That key must survive a rename, but not a pause.
+func TestKeyOfAPrunedClientStopsWorkingAfterAMinute(t *testing.T) {
+	g := &gitChange{gitOps: newGitOps(t), kind: "CephClient", gitSubject: gitSubject{name: "example"}}
+	g.onlyKind = g.kind
+	key := g.Sim.Ceph.Key("client.example")
+
+	g.prune(manifestOf(g.resource(g.kind, g.name)))
+	g.pause(30 * time.Second)
+	g.equal("the key after half a minute", key, g.Sim.Ceph.Key("client.example"))
+	g.pause(30 * time.Second)
+	g.equal("the key after a minute", "", g.Sim.Ceph.Key("client.example"))
 }
 
 // runRow makes the changes with only the controllers of the kind, which is fast, and then lets all controllers react.
@@ -150,13 +177,14 @@ func (g *gitChange) runRow(row gitRow) {
 	g.run("renamed", row.renamed, func() string { return g.replace(g.renamedCopy(), createFirst) })
 	g.run("renamed, deletion first", row.renamed, func() string { return g.replace(g.renamedCopy(), deleteFirst) })
 	g.run("moved", row.moved, func() string { return g.replace(g.movedCopy(), createFirst) })
+	g.run("moved, deletion first", row.moved, func() string { return g.replace(g.movedCopy(), deleteFirst) })
 	g.run("pruned", row.pruned, func() string { return g.replace(nil, deleteFirst) })
 	g.run("entry dropped", row.dropped, g.dropEntry)
 	g.run("CRD deleted", row.crdDeleted, g.deleteCRD)
 
 	g.onlyKind = ""
 	g.reconcile()
-	g.expectAssets("in the end")
+	g.expectAssets("in the end", g.mayLose)
 	g.expectHealth("in the end", "Current Healthy", g.objects()...)
 }
 
@@ -191,7 +219,11 @@ func inUse(t *testing.T) gitOps {
 		g.create(fmt.Sprintf("{apiVersion: v1, kind: PersistentVolume, metadata: {name: pv-%s}, spec: {claimRef: {namespace: shop, name: %[1]s, uid: u}, %s}}", name, source))
 	}
 
+	g.add("objectbucket.io/v1alpha1", "ObjectBucketClaim", "scans", "storageClassName: bucket, generateBucketName: scans")
+	g.reconcile()
+
 	buckets := g.gateway().Buckets
+	buckets[fieldpath.String(g.resource("ObjectBucketClaim", "scans"), "spec", "bucketName")].Objects["page"] = "data"
 	buckets["photos"].Objects["cat"] = "data"
 	buckets["notes"] = &rgwtest.Bucket{Bucket: admin.Bucket{Bucket: "notes", Owner: "my-user"}, Objects: map[string]string{"list": "data"}}
 
@@ -241,6 +273,8 @@ func (g gitOps) assets() map[string]string {
 		switch o.GetKind() {
 		case "Deployment", "DaemonSet", "Service", "CSIDriver":
 			all[kit.Name(o)] = string(o.GetUID())
+		case "ObjectBucketClaim":
+			all["claim "+o.GetNamespace()+"/"+o.GetName()] = fieldpath.String(o, "spec", "bucketName")
 		}
 	}
 
@@ -279,7 +313,7 @@ func (g *gitChange) run(what, want string, change func() (outcome string)) {
 	g.T.Logf("%s: want the outcome %s", what, want)
 	g.ceph.takeChanges()
 	g.equal("outcome when "+what, want, change())
-	g.expectAssets("when " + what)
+	g.expectAssets("when "+what, g.mayLose, g.regains)
 	for _, command := range g.ceph.takeChanges() {
 		if removesData.MatchString(command) {
 			g.T.Errorf("when %s, the operator has run %s", what, command)
@@ -289,18 +323,18 @@ func (g *gitChange) run(what, want string, change func() (outcome string)) {
 	g.revert()
 	g.restoreDeleted()
 	g.reconcile()
-	g.expectAssets("after the revert of: " + what)
+	g.expectAssets("after the revert of: "+what, g.mayLose)
 	g.expectHealth("after the revert of: "+what, "Current Healthy", g.resource(g.kind, g.name))
 	if g.T.Failed() {
 		g.T.FailNow() // the next change would begin in another state
 	}
 }
 
-// expectAssets checks that the assets are as at the start of the row, except those that the kind may lose.
-func (g *gitChange) expectAssets(when string) {
+// expectAssets checks that the assets are as at the start of the row, except those that match a pattern which is not "".
+func (g *gitChange) expectAssets(when string, except ...string) {
 	now := g.assets()
 	for _, name := range slices.Sorted(maps.Keys(g.before)) {
-		mayGo := g.mayLose != "" && regexp.MustCompile(g.mayLose).MatchString(name)
+		mayGo := slices.ContainsFunc(except, func(pattern string) bool { return pattern != "" && regexp.MustCompile(pattern).MatchString(name) })
 		if now[name] != g.before[name] && !mayGo {
 			g.T.Errorf("%s, %s is %q, want %q", when, name, now[name], g.before[name])
 		}
@@ -314,6 +348,9 @@ func manifestOf(live *unstructured.Unstructured) *unstructured.Unstructured {
 	manifest.SetNamespace(live.GetNamespace())
 	manifest.SetName(live.GetName())
 	unstructured.RemoveNestedField(manifest.Object, "spec", "objectBucketName") // the operator writes it
+	if fieldpath.String(live, "spec", "generateBucketName") != "" {
+		unstructured.RemoveNestedField(manifest.Object, "spec", "bucketName") // and this one too
+	}
 	return manifest
 }
 
@@ -371,24 +408,34 @@ const (
 	deleteFirst
 )
 
-// replace prunes the resource, and applies successor, which may be nil. The operator acts between the two steps.
-// It returns the outcome, and sets g.revert.
+// pause lets the operator act before and after a time in which nobody else does.
+func (g *gitChange) pause(d time.Duration) {
+	g.reconcile()
+	g.now = g.now.Add(d)
+	g.reconcile()
+}
+
+// sync applies one resource and prunes another, with an hour between the two steps. Either may be nil.
+func (g *gitChange) sync(applied, pruned *unstructured.Unstructured, order syncOrder) {
+	if order == createFirst {
+		g.apply(applied)
+		g.pause(time.Hour)
+		g.prune(pruned)
+	} else {
+		g.prune(pruned)
+		g.pause(time.Hour)
+		g.apply(applied)
+	}
+	g.reconcile()
+}
+
+// replace prunes the resource, and applies successor, which may be nil. It returns the outcome, and sets g.revert, which
+// keeps the order.
 func (g *gitChange) replace(successor *unstructured.Unstructured, order syncOrder) string {
 	old := manifestOf(g.resource(g.kind, g.name))
-	if order == createFirst {
-		g.apply(successor)
-		g.reconcile()
-	}
-	g.prune(old)
-	g.reconcile()
-	g.apply(successor)
-	g.reconcile()
+	g.sync(successor, old, order)
 
-	g.revert = func() {
-		g.apply(old)
-		g.prune(successor)
-		g.reconcile()
-	}
+	g.revert = func() { g.sync(old, successor, order) }
 	outcome := g.outcomeOf(old)
 	sameNamespace := successor != nil && successor.GetNamespace() == old.GetNamespace()
 	if outcome == goes && sameNamespace && g.takesOver(successor) {
@@ -448,9 +495,7 @@ func (g *gitChange) deleteCRD() string {
 		g.check(g.Client.Delete(g.T.Context(), o))
 	}
 
-	g.reconcile()
-	g.now = g.now.Add(time.Hour)
-	g.reconcile()
+	g.pause(time.Hour)
 
 	// Only a real API server can remove a CRD with its last object, so TestFlux restores the CRDs themselves.
 	g.revert = func() {

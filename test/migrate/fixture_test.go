@@ -92,7 +92,8 @@ type fixture struct {
 	onlyCSI bool
 	// operatorSettings are the operator's settings, by their keys in rook-ceph-operator-config.
 	operatorSettings map[string]string
-	// onlyKind, if set, leaves out the controllers of all other kinds, except the writers of the drivers' ConfigMap.
+	// onlyKind, if set, leaves out the controllers of all other kinds, except the writers of the drivers' ConfigMap, and
+	// for bucket claims the expiry of their buckets.
 	onlyKind string
 }
 
@@ -239,7 +240,8 @@ func (f *fixture) reconcile() {
 	}
 	for _, d := range drivers {
 		kind := kit.KindOf(d.Primary)
-		if f.onlyKind != "" && kind != f.onlyKind && kind != "ConfigMap" {
+		purgesBuckets := f.onlyKind == "ObjectBucketClaim" && kind == "ObjectBucket"
+		if f.onlyKind != "" && kind != f.onlyKind && kind != "ConfigMap" && !purgesBuckets {
 			continue
 		}
 
