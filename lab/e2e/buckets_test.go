@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/guide"
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
@@ -175,6 +176,8 @@ rclone copy --s3-upload-cutoff=5M data :s3:$BUCKET_NAME; s3 -X POST "$url/$BUCKE
 	e.toolboxScript(t, app+`for i in $(seq 120); do s3 $url | grep InvalidAccessKeyId && break; sleep 2; done`, "InvalidAccessKeyId")
 	e.toolboxScript(t, e.env(tenant, "app-1")+`rclone check --download --one-way data :s3:$BUCKET_NAME`)
 
+	t.Run("a rename with generateBucketName is reverted", func(t *testing.T) { tenants{e.cluster, t, e.store}.revertRename() })
+
 	t.Log("an account with quotas, deleted by force")
 	account := e.newCephObject(t, "CephObjectStoreAccount", tenant, "store: "+tenant+", quotas: {maxSize: 1Mi, maxBuckets: 1}")
 	account.ready()
@@ -197,6 +200,7 @@ rclone copy --s3-upload-cutoff=5M data :s3:$BUCKET_NAME; s3 -X POST "$url/$BUCKE
 	e.create("ObjectBucketClaim", "far", 1, "generateBucketName: far, storageClassName: "+tenant+"-endpoint", "ReconcileSucceeded")
 	e.toolboxScript(t, e.env(tenant, "far-1")+`rclone copy data/1 :s3:$BUCKET_NAME; echo $url`, address)
 	e.kubectl("delete", "storageclass/"+tenant+"-endpoint", "obc/far-1", "--timeout=3m")
+	e.purgeKeptBuckets(t)
 	e.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "secret", "rgw-admin-ops-user")
 
 	// The hung store is deleted when this subtest ends, so that its claims do not hold up the namespace.
@@ -206,10 +210,37 @@ rclone copy --s3-upload-cutoff=5M data :s3:$BUCKET_NAME; s3 -X POST "$url/$BUCKE
 	t.Log("deletion without the StorageClass")
 	e.toolboxScript(t, ann+`s3 -f -X DELETE $url/anns`)
 	e.kubectl("delete", "storageclass,namespace", tenant, "--timeout=5m")
+	e.purgeKeptBuckets(t)
 	e.toolboxScript(t, e.env(ceph.Namespace, tenantAdmin)+`echo buckets $(s3 $url/admin/bucket) users $(s3 $url/admin/metadata/user | jq -c '. - ["dashboard-admin"]'); rm -r /tmp/tenant`,
 		`buckets [] users ["rgw-admin-ops-user"]`)
 
 	t.Run("COSI driver", func(t *testing.T) { testCOSIDriver(t, e.cluster) })
+}
+
+// revertRename renames the claim app-1, whose bucket has the directory data, and renames it back.
+func (e tenants) revertRename() {
+	before := e.env(tenant, "app-1")
+	e.create("ObjectBucketClaim", "renamed", 1, tenantClaim, "ReconcileSucceeded")
+	begun := time.Now()
+	e.kubectl("delete", "obc", "app-1", "--timeout=30s")
+	measured(e.t, "tenants/delete-claim-with-objects", time.Since(begun))
+	e.toolboxScript(e.t, before+`s3 $url/$BUCKET_NAME/1`, "InvalidAccessKeyId")
+
+	sh := e.terminal(e.t)
+	sh.expect(e.t, "kubectl castellan bucket ls", 0, tenant+`/app-1 +[\d.]+ MiB`)
+	sh.expect(e.t, "kubectl castellan -n "+ceph.Namespace+" status || true", 0, `Kept buckets:? +[\d.]+ MiB in 1 bucket`)
+
+	e.kubectl("delete", "obc", "renamed-1", "--timeout=30s")
+	e.create("ObjectBucketClaim", "app", 1, tenantClaim, "ReconcileSucceeded")
+	e.toolboxScript(e.t, e.env(tenant, "app-1")+`rclone check --download --one-way data :s3:$BUCKET_NAME`)
+}
+
+// purgeKeptBuckets runs the command of the guide to uninstalling, and waits until the buckets are gone.
+func (c *cluster) purgeKeptBuckets(t testing.TB) {
+	t.Helper()
+	c.terminal(t).run(t,
+		guide.Page("operations/uninstall.md").Command(t, "bucket purge"),
+		`while test -n "$(kubectl get objectbuckets -l castellan.ceph.io/kept-for -o name)"; do sleep 1; done`)
 }
 
 // BenchmarkObjectTenants compares 1,000 users and 500 claims with a baseline of the same gateway requests

@@ -36,6 +36,8 @@ func testInstallationLifecycle(t *testing.T) {
 		t.Run("upgrade", c.upgradeChartsUnderLoad) &&
 		t.Run("uninstall", func(t *testing.T) {
 			c.lab.Apply(t, usersCSIResources)
+			c.awaitNone(t, "objectbuckets", "/obc-")
+			c.purgeKeptBuckets(t)
 			c.awaitNone(t, "pv,objectbuckets", ".")
 			c.uninstall(t, "2.", "3.", "With Helm", "5.")
 		}) &&

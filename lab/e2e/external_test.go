@@ -265,8 +265,8 @@ func (c consumer) testBucket(t *testing.T) {
 	c.waitForField(t, "default", "obc/app-bucket", ".status.phase", "Bound")
 	c.toolboxScript(t, tenants{cluster: c.cluster, t: t}.env("default", "app-bucket")+`echo written >a; s3 -f -T a $url/$BUCKET_NAME/a; s3 -f $url/$BUCKET_NAME/a`, "written")
 
-	// A bucket with objects is kept for one minute, in case its claim was only renamed.
 	c.lab.MustKubectl(t, "-n", "default", "delete", "obc", "app-bucket", "--timeout=2m")
+	c.purgeKeptBuckets(t)
 }
 
 func (c consumer) testVolumes(t *testing.T) {

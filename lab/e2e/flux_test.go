@@ -72,6 +72,10 @@ const fluxClaim = `{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClai
  spec: {storageClassName: ceph-bucket, bucketName: photos, keyOverlap: 30s}}
 `
 
+const fluxGeneratedClaim = `{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim, metadata: {name: scans},
+ spec: {storageClassName: ceph-bucket, generateBucketName: scans}}
+`
+
 // fluxTimeout limits a step in which all daemons restart.
 const fluxTimeout = 4 * stepTimeout
 
@@ -105,6 +109,7 @@ func TestFlux(t *testing.T) {
 		{"a sync changes nothing", f.idleSync},
 		{"a rotation revokes the old key", f.rotateKey},
 		{"a claim is renamed", f.renameClaim},
+		{"a rename with generateBucketName is reverted", f.revertRename},
 		{"a sync while the cluster is stopped", f.syncWhileStopped},
 		{"the release is pruned", f.pruneRelease},
 		{"the CRDs are deleted", f.deleteCRDs},
@@ -347,6 +352,27 @@ func (f *flux) renameClaim(t *testing.T) {
 	f.untilPrints(t, "pictures", "get", "obc", "-o", "jsonpath={.items[*].metadata.name}")
 }
 
+// revertRename ends without its claim and its bucket, so that the later steps find only the bucket "photos".
+func (f *flux) revertRename(t *testing.T) {
+	named := f.claim
+	defer func() { f.claim = named }()
+	f.claim = "scans"
+	f.writeFile(t, "apps/scans.yaml", fluxGeneratedClaim)
+	f.commit(t)
+	f.s3(t, "try -X PUT -H Content-Type:a/b -d scanned ${object}page")
+
+	f.commit(t, "sed -i 's/{name: scans}/{name: documents}/' apps/scans.yaml")
+	f.untilPrints(t, "documents "+named, "get", "obc", "-o", "jsonpath={.items[*].metadata.name}")
+	f.git.expect(t, "kubectl castellan bucket ls", 0, "default/scans")
+
+	f.commit(t, "git revert --no-commit HEAD")
+	f.s3(t, `test "$(try ${object}page)" = scanned`)
+
+	f.commit(t, "git rm -q apps/scans.yaml")
+	f.untilPrints(t, named, "get", "obc", "-o", "jsonpath={.items[*].metadata.name}")
+	f.purgeKeptBuckets(t)
+}
+
 func (f *flux) syncWhileStopped(t *testing.T) {
 	f.git.run(t, "kubectl castellan -n rook-ceph cluster stop")
 	f.commit(t, addClusterValue("cephClusterMetadata: {labels: {team: storage}}"))
@@ -413,7 +439,7 @@ func (f *flux) deleteCRDs(t *testing.T) {
 	f.git.run(t, "kubectl delete -f deploy/crds --wait=false")
 	f.untilPrints(t, "CephCluster CephBlockPool CephFilesystem CephFilesystemSubVolumeGroup CephObjectStore", terminating...)
 
-	// The bucket would go after the minute in which a claim may be renamed.
+	// Nobody notices at once, and the key of a CephClient would go after a minute.
 	time.Sleep(90 * time.Second)
 	f.runOnVolume(t, restoreBlock, "node2", "sha256sum", "-c", "data.sum")
 

@@ -138,6 +138,7 @@ rados -p west.rgw.buckets.data ls | grep shadow | xargs rados -p west.rgw.bucket
 	east[realm].delete()
 	sh(`soon $west/replicated/e; admin west zonegroup get | jq -c '[.zones[].name]'`, "from-east", `["west"]`)
 	claim.delete()
+	c.purgeKeptBuckets(t)
 	west[realm].delete()
 	for _, site := range []*cluster{c, second} {
 		for line := range strings.Lines(site.toolboxScript(t, `ceph osd pool ls; ceph config dump; rados -p .rgw.root ls || true`)) {

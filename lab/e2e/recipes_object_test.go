@@ -78,9 +78,14 @@ func (r *reader) photosClaim(more string) string {
 	return r.blockOf(bucketRecipe, "kind: ObjectBucketClaim") + "  " + strings.ReplaceAll(more, "\n", "\n  ")
 }
 
+// purgePhotos runs after a recipe has deleted its claims, so that the next one does not get their bucket back.
+const purgePhotos = `while test -n "$(kubectl get obc -A -o name --field-selector=metadata.name=photos)"; do sleep 1; done
+kubectl castellan -n shop bucket purge --all --confirm yes-really-delete`
+
 // startPhotos claims a bucket, starts an application with it, and uploads cat.jpg.
 func (r *reader) startPhotos() s3Client {
 	r.t.Helper()
+	r.cleanUp(purgePhotos)
 	r.apply(r.photosClaim(""))
 	r.run(r.blockOf(bucketRecipe, "wait"))
 	app := r.startS3Client("shop", "app")
@@ -89,6 +94,8 @@ func (r *reader) startPhotos() s3Client {
 }
 
 func giveBucket(r *reader) {
+	r.cleanUp(purgePhotos)
+
 	// Manifests that were written for Rook's examples name another class.
 	r.apply(r.block("kind: ObjectBucketClaim", "ceph-bucket", "rook-ceph-bucket"))
 	r.why("-n shop obc/photos", "rook-ceph-bucket.* does not exist")
@@ -103,12 +110,10 @@ func giveBucket(r *reader) {
 	r.why("-n shop obc/photos", "No problem found")
 	r.refused(app.script("s3 mkdir --s3-no-check-bucket=false :s3:shop-other"), "TooManyBuckets")
 
-	// The objects stay for the minute in which the deletion can be undone.
-	r.run(withManifest("delete --wait=false", claim))
-	r.why("-n shop obc/photos", "one minute.*restore-deleted")
-	r.expect(app.script(downloadPicture), "^cat$")
-	r.run("kubectl -n shop wait --for=delete --timeout=5m obc/photos")
+	// The key goes with the claim, and the objects stay.
+	r.remove(claim)
 	r.refused(app.script(downloadPicture), deniedByGateway)
+	r.expect("kubectl castellan bucket ls", "shop/photos")
 }
 
 func limitBucket(r *reader) {
@@ -192,6 +197,10 @@ func keepBucket(r *reader) {
 	r.run(r.block("patch objectbucket"))
 	r.remove(r.photosClaim(""))
 	r.refused(old.script(downloadPicture), deniedByGateway)
+
+	// This ends the three days in which the claim would get its bucket back by itself.
+	r.run(purgePhotos)
+	r.await("kubectl castellan -n shop bucket ls", "No bucket is kept")
 
 	r.run(withManifest("apply", r.photosClaim("")))
 	r.obey(r.await(r.block("why"), "kubectl annotate"), "kubectl annotate")
