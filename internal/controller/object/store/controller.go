@@ -110,6 +110,8 @@ type state struct {
 	budget     *policyv1.PodDisruptionBudget
 	pods       []corev1.Pod
 	lostPods   daemons.LostPods
+	// keptHint is the result of keptBucketsHint. It is read only during a deletion.
+	keptHint string
 	// probeWait is why the gateways do not answer, or nil.
 	probeWait *kit.Wait
 	// keysRejected means that the gateways answer, but do not accept the connection's keys.
@@ -196,6 +198,7 @@ func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore,
 		if observed.contents.blockers, err = c.otherDependents(ctx, store); err != nil {
 			return observed, err
 		}
+		observed.keptHint = keptBucketsHint(ctx, c.reader.Live, store)
 	}
 
 	// An external store has no pools, realm or gateways in this cluster.

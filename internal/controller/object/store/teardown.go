@@ -289,6 +289,7 @@ func (*controller) Teardown(store *cephv1.CephObjectStore, cluster access.Cluste
 
 	// A store whose name is taken deletes nothing in Ceph, and what was found under that name belongs to someone else.
 	if wait := observed.deletionBlocker(); wait != nil && !observed.nameTaken() {
+		wait.Hint += observed.keptHint
 		return kit.Plan{Wait: wait}
 	}
 
