@@ -96,8 +96,12 @@ func (e expiry) Observe(ctx context.Context, ob *objectBucket) (observed keptSta
 	record := keptbuckets.Record{ObjectBucket: ob}
 	expiresAt, err := record.Expiry()
 	expired := err == nil && !observed.now.Before(expiresAt)
-	if record.Retained() || (!expired && !record.Purging()) {
+	if !expired && !record.Purging() {
 		return observed, nil
+	}
+	if record.Retained() {
+		observed.users, err = e.findLeavingClaim(ctx, record)
+		return observed, err
 	}
 
 	// A stale cache is enough to go on waiting, but not to purge.
@@ -127,6 +131,19 @@ func (e expiry) Observe(ctx context.Context, ob *objectBucket) (observed keptSta
 	}
 	err = observed.readUserBuckets(ctx, store)
 	return observed, err
+}
+
+// findLeavingClaim returns the claim that has left the bucket, while its deletion is unfinished. It would write the record
+// again. No other claim holds up the record of a retained bucket, because nothing is lost with it.
+func (e expiry) findLeavingClaim(ctx context.Context, record keptbuckets.Record) (claims []string, _ error) {
+	list, err := kube.List(ctx, e.claims.reader.Cache, &bucketv1alpha1.ObjectBucketList{}, client.UnsafeDisableDeepCopy)
+	for i := range list.Items {
+		ref := list.Items[i].Spec.ClaimRef
+		if ref != nil && string(ref.UID) == record.Spec.AdditionalState[stateDeletedClaim] {
+			claims = append(claims, claimOf(&list.Items[i]).String())
+		}
+	}
+	return claims, err
 }
 
 // Plan implements kit.Controller.

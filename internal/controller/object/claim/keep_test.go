@@ -155,6 +155,16 @@ func TestExpirySurvivesCrashes(t *testing.T) {
 	)
 }
 
+// The record expires at once. If it went before its claim, the claim would write it again.
+func TestRecordOutlastsTheDeletionOfItsClaim(t *testing.T) {
+	f := fixture(t)
+	obc := newClaim("app", "retain", "photos")
+	f.Play(t, keepFor("retain", "0s"), create(obc))
+
+	f.World.Drivers = append(f.World.Drivers, f.World.Drivers[1], f.World.Drivers[1]) // the expiry is faster than the claim
+	f.Play(t, childtest.Together(remove(obc), childtest.ReconcileFor(5), gone(obc)), nothingIsKept(), call(asAdmin, getPhotos))
+}
+
 func TestRetentionOfAPrunedClass(t *testing.T) {
 	f := fixture(t)
 	obc := newClaim("app", "delete", "photos")
