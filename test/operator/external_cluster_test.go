@@ -256,8 +256,12 @@ func TestExternalChildren(t *testing.T) {
 		contains(user, "phase:Ready"),
 		contains(&corev1.Secret{ObjectMeta: objectMeta(endpoints.Secret)}, "mon_host"),
 
-		// Deleting only the CephClient removes its user from the provider.
+		// Deleting only the CephClient removes its user from the provider, after one minute.
 		childtest.Delete(user),
+	)
+	f.World.Start = f.World.Env.Clock.Now().Add(time.Minute)
+	f.play(
+		childtest.ReconcileFor(1),
 		childtest.Sent("auth rm", 1),
 		childtest.Create(user),
 		contains(user, "phase:Ready"),
