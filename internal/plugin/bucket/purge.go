@@ -84,7 +84,7 @@ func purge(
 	}
 	for _, record := range records {
 		// The operator keeps changing the record of a purge that is under way.
-		if record.Purging() {
+		if record.Purging() && !record.Retained() {
 			continue
 		}
 		if err := patch(ctx, p, record, change); err != nil {
