@@ -140,13 +140,16 @@ type Store struct {
 	opener     *Opener
 }
 
+// LeavesRealm reports whether the store is the last one of a secondary zone, and is being deleted.
+func (s *Store) LeavesRealm() bool { return s.connection.LeavesRealm }
+
 // NeedsNoCleanup reports whether deleted users, accounts and topics are to be left in the store. That is so if its cluster is
 // nil or is being deleted with all data. It is also so if the store leaves its realm, whose other zones would lose them too.
 func (s *Store) NeedsNoCleanup(cluster *cephv1.CephCluster) bool {
 	if s.Object.Spec.IsExternal() {
 		return false
 	}
-	if cluster == nil || s.connection.LeavesRealm {
+	if cluster == nil || s.LeavesRealm() {
 		return true
 	}
 	return !cluster.DeletionTimestamp.IsZero() && cluster.Spec.CleanupPolicy.HasDataDirCleanPolicy()

@@ -65,7 +65,7 @@ func (r Report) findProblems(ctx context.Context) (found problems, err error) {
 	}
 
 	for _, class := range classes.Items {
-		if !metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) {
+		if !volumes.KeepsDeleted(&class) {
 			continue
 		}
 
@@ -109,7 +109,7 @@ func checkClass(class *storagev1.StorageClass) (problems []string) {
 	if _, err := volumes.ParseRetention(class.Annotations[names.KeepDeletedAnnotation]); err != nil {
 		problems = append(problems, fmt.Sprintf("%s of StorageClass %s: %v, so new volumes are not protected", names.KeepDeletedAnnotation, class.Name, err))
 	}
-	if _, err := limitOf(class); err != nil {
+	if _, err := volumes.KeptLimit(class); err != nil {
 		problems = append(problems, fmt.Sprintf("%s of StorageClass %s: %v, so the default applies", names.KeepDeletedLimitAnnotation, class.Name, err))
 	}
 	return problems

@@ -131,8 +131,8 @@ func findProtectedPVCs(ctx context.Context, c client.Reader) (protected []*corev
 		return nil, plugin.Explain(err, "listing StorageClasses")
 	}
 	for _, class := range classes.Items {
-		if metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) {
-			return nil, fmt.Errorf("StorageClass %s still protects its volumes: run kubectl annotate storageclass --all %s-", class.Name, names.KeepDeletedAnnotation)
+		if volumes.KeepsDeleted(&class) {
+			return nil, fmt.Errorf("StorageClass %[1]s still protects its volumes: run kubectl annotate storageclass %[1]s %[2]s-", class.Name, names.KeepDeletedAnnotation)
 		}
 	}
 

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/names"
@@ -98,4 +100,9 @@ func BeginRetention(pv *corev1.PersistentVolume) {
 func EndRetention(pv *corev1.PersistentVolume) {
 	Disown(pv)
 	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimDelete
+}
+
+// KeepsDeleted reports whether a class has undelete turned on. On a class of buckets, the annotation sets only how long they are kept.
+func KeepsDeleted(class *storagev1.StorageClass) bool {
+	return metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) && !strings.HasSuffix(class.Provisioner, names.BucketProvisioner)
 }
