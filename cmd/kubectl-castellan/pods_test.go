@@ -51,7 +51,7 @@ func overWebSocket(output string) http.HandlerFunc {
 		if err != nil {
 			return
 		}
-		defer conn.Close()
+		defer func() { _ = conn.Close() }()
 		_, _ = io.WriteString(streams[1], output)
 		_, _ = io.WriteString(streams[3], successStatus)
 		time.Sleep(100 * time.Millisecond) // closing with unread input resets the connection
@@ -77,7 +77,7 @@ func overSPDY(output, status string) http.HandlerFunc {
 			}()
 			return nil
 		})
-		defer conn.Close()
+		defer func() { _ = conn.Close() }()
 		_, _ = io.WriteString(<-streams[corev1.StreamTypeStdout], output)
 		if errorStream := <-streams[corev1.StreamTypeError]; status != "" {
 			_, _ = io.WriteString(errorStream, status)

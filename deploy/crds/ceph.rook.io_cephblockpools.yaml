@@ -183,8 +183,9 @@ spec:
                   rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
               failureDomain:
                 description: |-
-                  FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default), osd, rack, zone, or
-                  another type of the CRUSH map. A change creates a new CRUSH rule and moves data, also in an erasure coded pool.
+                  FailureDomain is the CRUSH type over which replicas or chunks are spread: host, osd, rack, zone, or another type of
+                  the CRUSH map. The default is zone for a new pool in three or more zones, and otherwise host. A change creates a new CRUSH rule and moves
+                  data, also in an erasure coded pool.
                 type: string
               mirroring:
                 description: Mirroring copies the RBD images of the pool to another

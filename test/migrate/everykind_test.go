@@ -150,7 +150,7 @@ func TestEveryKindSurvivesGit(t *testing.T) {
 		}
 		shared.T = t
 
-		g := &gitChange{gitOps: *shared, kind: "ObjectBucketClaim", gitSubject: gitSubject{name: "scans", regains: "^claim "}}
+		g := &gitChange{gitOps: *shared, kind: "ObjectBucketClaim", name: "scans", regains: "^claim "}
 		g.runRow(rows[g.kind])
 	})
 }

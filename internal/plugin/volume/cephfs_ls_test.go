@@ -13,7 +13,7 @@ func TestSubvolumeOfAnotherClusterIsNotStale(t *testing.T) {
 	s.addOrphan("subvolume", "data")
 	s.export()
 
-	listing, err := List(t.Context(), s.p, Query{Target: plugin.Target{Namespace: "rook-ceph"}})
+	listing, err := List(t.Context(), s.p, Query{Namespace: "rook-ceph"})
 	if err != nil || len(listing.Volumes) != 1 || listing.Volumes[0].State != Unknown {
 		t.Fatalf("control: volume ls has %+v, %v", listing.Volumes, err)
 	}

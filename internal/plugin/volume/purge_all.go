@@ -132,7 +132,8 @@ func findProtectedPVCs(ctx context.Context, c client.Reader) (protected []*corev
 	}
 	for _, class := range classes.Items {
 		if volumes.KeepsDeleted(&class) {
-			return nil, fmt.Errorf("StorageClass %[1]s still protects its volumes: run kubectl annotate storageclass %[1]s %[2]s-", class.Name, names.KeepDeletedAnnotation)
+			return nil, fmt.Errorf("StorageClass %[1]s still protects its volumes: run kubectl annotate storageclass %[1]s %[2]s-",
+				class.Name, names.KeepDeletedAnnotation)
 		}
 	}
 

@@ -314,7 +314,7 @@ func TestVolumeOfALostPVCCanBeUndeleted(t *testing.T) {
 	journal := ceph.Object{Pool: "p", Name: "csi.volume." + uuid + "1"}
 	must(t, s.ceph.SetOmap(t.Context(), journal, map[string][]byte{"csi.volname": []byte("pvc-" + pvc.UID)}))
 
-	listing, err := List(t.Context(), s.p, Query{Target: plugin.Target{Namespace: "rook-ceph"}, OnlyDeleted: true})
+	listing, err := List(t.Context(), s.p, Query{Namespace: "rook-ceph", OnlyDeleted: true})
 	if err != nil || len(listing.Volumes) != 1 || listing.Volumes[0].State != Orphaned {
 		t.Fatalf("control: volume ls --deleted has %+v, %v", listing.Volumes, err)
 	}
