@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/remotecommand"
 	"k8s.io/client-go/transport/spdy"
 	"k8s.io/client-go/util/exec"
+	upgrade "k8s.io/streaming/pkg/httpstream"
 
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
@@ -38,7 +39,7 @@ func (c podClient) exec(ctx context.Context, pod *corev1.Pod, container string, 
 	}
 	connect := func(in io.Reader, out io.Writer) error {
 		opt := &corev1.PodExecOptions{Container: container, Command: command, Stdin: in != nil, Stdout: true, Stderr: s.Err != nil}
-		return c.stream(ctx, pod, opt, remotecommand.StreamOptions{Stdin: in, Stdout: out, Stderr: s.Err})
+		return c.stream(ctx, pod, opt, remotecommand.StreamOptions{Stdin: in, Stdout: out, Stderr: s.Err}, s.Framed)
 	}
 
 	var code int
@@ -64,9 +65,9 @@ func (c podClient) exec(ctx context.Context, pod *corev1.Pod, container string, 
 // stream runs a command through the exec subresource. It fails in two cases that client-go takes for success: when the
 // output cannot be written, and when the connection ends without the command's status.
 //
-// It prefers SPDY, over which the status comes from the container runtime itself. Over WebSocket, the API server reports
-// success if it loses the kubelet, and only a framed command notices that.
-func (c podClient) stream(ctx context.Context, pod *corev1.Pod, opt *corev1.PodExecOptions, streams remotecommand.StreamOptions) error {
+// Over SPDY, the status comes from the container runtime itself. Over WebSocket, the API server reports success if it loses
+// the kubelet, which only a framed command notices. But only over WebSocket does a command's input end when the plugin is killed.
+func (c podClient) stream(ctx context.Context, pod *corev1.Pod, opt *corev1.PodExecOptions, streams remotecommand.StreamOptions, framed bool) error {
 	url := c.core.RESTClient().Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource("exec").
 		VersionedParams(opt, scheme.ParameterCodec).URL()
 
@@ -88,11 +89,18 @@ func (c podClient) stream(ctx context.Context, pod *corev1.Pod, opt *corev1.PodE
 	defer fail(nil)
 	streams.Stdout = watchedWriter{streams.Stdout, fail}
 
-	// Some proxies pass only WebSocket. A command starts only on a connection, so it never runs twice.
-	err = overSPDY.StreamWithContext(ctx, streams)
-	if conn.Connection == nil {
-		err = overWebSocket.StreamWithContext(ctx, streams)
+	// Some proxies pass only one of the protocols. A command starts only on a connection, so it never runs twice.
+	executor, err := remotecommand.NewFallbackExecutor(overSPDY, overWebSocket, func(error) bool { return conn.Connection == nil })
+	if framed {
+		executor, err = remotecommand.NewFallbackExecutor(overWebSocket, overSPDY, func(err error) bool {
+			return upgrade.IsUpgradeFailure(err) || upgrade.IsHTTPSProxyError(err)
+		})
 	}
+	if err != nil {
+		return err
+	}
+
+	err = executor.StreamWithContext(ctx, streams)
 	return cmp.Or(context.Cause(ctx), err)
 }
 

@@ -95,6 +95,8 @@ type suspect struct {
 	volumes []*volume
 	// mounts has their names in the Node's status.
 	mounts []corev1.UniqueVolumeName
+	// nodePlugins are the pods of the CSI drivers on a fenced node that is back in service.
+	nodePlugins []corev1.Pod
 }
 
 // hold adds a volume to the HeldVolumes, and to Detached if it is detached and writable.
@@ -298,6 +300,12 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 		suspect.ForeignVolumes = inTreeVolumes(node)
 	}
 
+	if fenced && inService(node) {
+		suspect.nodePlugins, err = c.readNodePlugins(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+	}
 	if declaredGone(cl, name) {
 		suspect.PinnedDaemons, err = readPinnedDaemons(ctx, c.Cache, cl.Namespace, observed.hostnameOf(name), observed.Pods)
 		if err != nil {
@@ -323,7 +331,7 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 		case !mayBeMounted(node, pv):
 			continue // attached, but the kubelet does not use it
 		case vol != nil:
-			suspect.hold(vol, attachment.DeletionTimestamp != nil)
+			suspect.hold(vol, isTakenFrom(node, attachment))
 		case needsFence(pv):
 			suspect.ForeignVolumes = append(suspect.ForeignVolumes, fmt.Sprintf("%s (%s)", cmp.Or(volumeName(attachment), attachment.Name), attachment.Spec.Attacher))
 		}
@@ -349,19 +357,38 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 	return suspect, nil
 }
 
+func (c *Controller) readNodePlugins(ctx context.Context, node string) ([]corev1.Pod, error) {
+	pods, err := kube.List(ctx, c.Live, &corev1.PodList{}, client.InNamespace(c.Operator.Namespace))
+	return slices.DeleteFunc(pods.Items, func(pod corev1.Pod) bool {
+		return pod.Spec.NodeName != node || !strings.HasSuffix(pod.Labels["app"], "csi.ceph.com-nodeplugin")
+	}), err
+}
+
+// isTakenFrom reports whether Kubernetes is detaching a volume without waiting for its unmount. Without a taint, a detach
+// that began while the node was Ready has waited.
+func isTakenFrom(node *corev1.Node, attachment *storagev1.VolumeAttachment) bool {
+	_, readyUntil := kube.NodeReadiness(node)
+	began := attachment.DeletionTimestamp
+	return began != nil && (outOfService(node) || !began.Time.Before(readyUntil))
+}
+
 // onlyWaitsFor reports whether a node has never had a volume that it lists as in use. A kubelet lists a volume as soon as a
 // pod needs it, even while another node has it. Without a taint, Kubernetes takes no volume from a Ready node, so an
-// attachment elsewhere from that time shows that this node was only waiting.
+// attachment elsewhere from that time shows that this node was only waiting. Between two attachments, only the record shows it.
 func (s snapshot) onlyWaitsFor(node *corev1.Node, vol *volume) bool {
-	if vol.Shared || outOfService(node) {
+	if outOfService(node) {
 		return false
 	}
 
-	_, readyUntil := kube.NodeReadiness(node)
-	isOlder := func(a *storagev1.VolumeAttachment) bool {
-		return volumeName(a) == vol.Name && a.CreationTimestamp.Time.Before(readyUntil)
+	all := slices.Concat(slices.Collect(maps.Values(s.Attachments))...)
+	elsewhere := slices.IndexFunc(all, func(a *storagev1.VolumeAttachment) bool { return volumeName(a) == vol.Name })
+	if vol.Shared || elsewhere < 0 {
+		had := s.currentRecord(node.Name).Volumes
+		return len(had) > 0 && !slices.Contains(had, vol.Name) // a record without any says nothing
 	}
-	return slices.ContainsFunc(slices.Concat(slices.Collect(maps.Values(s.Attachments))...), isOlder)
+
+	_, readyUntil := kube.NodeReadiness(node)
+	return all[elsewhere].CreationTimestamp.Time.Before(readyUntil)
 }
 
 // findDetached returns the volumes that the kubelet lists as in use, although they are not attached.

@@ -515,7 +515,7 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 
 	// A node without a taint is given pods, so it must be able to mount as soon as that is safe. The clients in its record
 	// are left out, because they may have connected since its return.
-	if inService(node) && current.isUnmountedOn(node) {
+	if !s.MayTaint && inService(node) && current.isUnmountedOn(node) {
 		return s.narrowTo(current.Clients, suspect, "its kubelet has unmounted its old volumes")
 	}
 
@@ -743,6 +743,13 @@ func (s Observed) liftFence(suspect *suspect, why string) decision {
 			return result
 		}
 		result.Steps = append(result.Steps, removeTaint(node))
+	}
+
+	// A node plugin keeps its connection to Ceph, which never recovers from the blocklist. A reboot has replaced it already.
+	if node != nil && bootOf(node) == saved.Value.Boot {
+		for i := range suspect.nodePlugins {
+			result.Steps = append(result.Steps, kit.Delete{Object: &suspect.nodePlugins[i]})
+		}
 	}
 
 	// The record of the fenced boot's clients is deleted too, or the node would be fenced again.

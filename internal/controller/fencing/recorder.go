@@ -204,6 +204,10 @@ func (s Survey) desiredClients(owners addressOwners, name string) (_ nodeClients
 func (s Survey) recordOfHealthyNode(owners addressOwners, node *corev1.Node) nodeClients {
 	before := s.currentRecord(node.Name)
 	after := nodeClients{Node: node.Name, Boot: bootOf(node), NodeIPs: internalIPs(node)}
+	for _, attachment := range s.mayBeMounts(node.Name) {
+		after.Volumes = append(after.Volumes, volumeName(attachment))
+	}
+	slices.Sort(after.Volumes)
 
 	// Addresses stay for the whole boot, because a client that is missing from the sessions may only be cut off.
 	after.ClientIPs = union(before.ClientIPs, s.Found[node.Name])

@@ -80,6 +80,8 @@ type nodeClients struct {
 	Unassigned []netip.Addr `json:"unassigned,omitempty"`
 	// Unrelated are the other addresses without a known node. Lookups of all of this node's volumes have ruled them out.
 	Unrelated []netip.Addr `json:"unrelated,omitempty"`
+	// Volumes names the PersistentVolumes that were attached when the node was last in service.
+	Volumes []string `json:"volumes,omitempty"`
 	// DeletedAt is when the Node was found to be deleted, or zero.
 	DeletedAt time.Time `json:"deletedAt,omitzero"`
 }
@@ -119,7 +121,8 @@ func (f fence) lacks(addresses []netip.Addr) bool { return len(without(addresses
 func (f fence) isUnmountedOn(node *corev1.Node) bool {
 	known := len(f.Mounts) > 0 && len(f.Clients) > 0 && len(f.Missed) == 0
 	inUse := func(name corev1.UniqueVolumeName) bool { return slices.Contains(node.Status.VolumesInUse, name) }
-	return known && bootOf(node) == f.Boot && !slices.ContainsFunc(f.Mounts, inUse)
+	sameNode := bootOf(node) == f.Boot && !node.CreationTimestamp.After(f.Since) // a new Node lists no earlier mount
+	return known && sameNode && !slices.ContainsFunc(f.Mounts, inUse)
 }
 
 // cause is why a node is fenced.

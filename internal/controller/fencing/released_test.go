@@ -2,12 +2,15 @@ package fencing
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
@@ -83,6 +86,35 @@ func TestNodeThatOnlyWaitsForAVolumeIsNotFenced(t *testing.T) {
 	play(t, prepare, together(cutOff("b"), wait), expect("b Lost Unreachable", "", "a"))
 }
 
+// The volume has left another node, and Kubernetes is about to attach it to node a.
+func TestNodeThatBlipsWhileAVolumeArrivesIsNotFenced(t *testing.T) {
+	arrive := step("let a volume arrive", func(ctx context.Context, w *world) error {
+		pv := &corev1.PersistentVolume{}
+		if err := w.Client.Get(ctx, client.ObjectKey{Name: "db"}, pv); err != nil {
+			return err
+		}
+		pv.Spec.CSI.VolumeHandle = "arriving"
+		return w.Client.Create(ctx, &corev1.PersistentVolume{Name: "arriving", Spec: pv.Spec})
+	})
+	wait := editNodeStatus("a", func(status *corev1.NodeStatus) {
+		status.VolumesInUse = append(status.VolumesInUse, "kubernetes.io/csi/rook-ceph.rbd.csi.ceph.com^arriving")
+	})
+	play(t, withDefaults, arrive, together(cutOff("a"), wait), expect("a Lost Unreachable", "", "a"))
+}
+
+func TestDetachFromAReadyNodeIsNotForced(t *testing.T) {
+	lostAt := metav1.NewTime(kittest.Epoch())
+	node := &corev1.Node{Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{
+		{Type: corev1.NodeReady, Status: corev1.ConditionUnknown, LastTransitionTime: lostAt},
+	}}}
+	for after, want := range map[time.Duration]bool{-time.Second: false, time.Second: true} {
+		attachment := &storagev1.VolumeAttachment{DeletionTimestamp: new(metav1.NewTime(lostAt.Add(after)))}
+		if got := isTakenFrom(node, attachment); got != want {
+			t.Errorf("a detach that began %s after the loss: forced = %t, want %t", after, got, want)
+		}
+	}
+}
+
 func TestSharedAddressOfAReleasedNodeIsReported(t *testing.T) {
 	behindNAT := func(w *world) {
 		w.mayTaint = false
@@ -104,8 +136,17 @@ func TestFencedNodeThatReturnsCollectsNoPodsThatCannotMount(t *testing.T) {
 			}
 			return nil
 		})
-		play(t, withDefaults, cutOff("a"), detachByForce, fault(apptest.None, "a"), added, expect(fenced, addressesOfDB, "b", "kubectl cordon a"),
-			scrap("a"), expectNoFence("b"), mounted)
+		plugin := &corev1.Pod{Namespace: "rook-ceph", Name: "plugin", Labels: map[string]string{"app": "rbd.csi.ceph.com-nodeplugin"}}
+		plugin.Spec.NodeName = "a"
+		runPlugin := step("run the node plugin", func(ctx context.Context, w *world) error { return w.Client.Create(ctx, plugin.DeepCopy()) })
+		restarted := verify("its node plugin has restarted", func(ctx context.Context, w *world) error {
+			if err := w.Client.Get(ctx, client.ObjectKeyFromObject(plugin), &corev1.Pod{}); !apierrors.IsNotFound(err) {
+				return errors.Join(errors.New("the pod with the blocklisted connection is still there"), err)
+			}
+			return nil
+		})
+		play(t, withDefaults, runPlugin, cutOff("a"), detachByForce, fault(apptest.None, "a"), added, expect(fenced, addressesOfDB, "b", "kubectl cordon a"),
+			scrap("a"), expectNoFence("b"), restarted, mounted)
 	})
 	t.Run("with the permission, it is tainted", func(t *testing.T) {
 		play(t, onlyDB, cutOff("a"), detachByForce, fault(apptest.None, "a"), expectTainted("a"), reboot("a"), expectNoFence("b"), expectUntainted("a"))

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -291,19 +290,24 @@ func (s *mirrorState) dropsCopy() bool {
 	return dropsPeer || (dropsDirectory && len(s.record.Peers) > 0)
 }
 
-// awaitLastCopy returns a wait if the spec of a deleted filesystem drops a peer or a directory whose copy is not current. The
-// files here are about to be deleted, so the mirroring must go on until the peer has them.
+// awaitLastCopy returns a wait if the spec of a deleted filesystem drops a peer or a directory whose copy is older than the
+// deletion. The files here are about to be deleted, so the mirroring must go on until the peer has them.
 func (s *mirrorState) awaitLastCopy(filesystem *cephv1.CephFilesystem) *kit.Wait {
 	if !s.dropsCopy() || s.empty || filesystem.PreservedOnDelete() || child.Forced(filesystem) {
 		return nil
 	}
 
-	health := s.healthCondition(false)
-	if health.Status == metav1.ConditionTrue || len(s.directories) == 0 {
+	lags := false
+	for uuid := range peersOf(s.fs) {
+		for _, dir := range s.directories {
+			lags = lags || s.progress[uuid][dir].LastSynced.Time().Before(filesystem.DeletionTimestamp.Time)
+		}
+	}
+	if !lags && s.moduleErr == nil {
 		return nil
 	}
 	return child.Blocked(ReasonNotCopied, "spec.mirroring: the peer stays, because it may lack files of this deleted filesystem",
-		"keep a CephFilesystemMirror running, and fix what the condition "+names.ConditionMirroringHealthy+" reports; "+
+		"wait until the next scheduled snapshot is copied, and fix what the condition "+names.ConditionMirroringHealthy+" reports; "+
 			"or annotate the CephFilesystem with "+names.ForceDeletionAnnotation+"=true to stop copying")
 }
 

@@ -101,7 +101,7 @@ func TestOldCopyLeavesTheFilesystemReady(t *testing.T) {
 func TestPeerOfADeletedFilesystemStaysUntilItHasTheFiles(t *testing.T) {
 	cephFS := myfs(mirrors("/a", "1h", "24h", "b"))
 	for name, release := range map[string]kittest.Act{
-		"caught up": copied(0),
+		"caught up": copied(-time.Minute),
 		"forced":    childtest.Edit(cephFS, func(f *filesystem) { f.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"} }),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -110,7 +110,7 @@ func TestPeerOfADeletedFilesystemStaysUntilItHasTheFiles(t *testing.T) {
 				childtest.Create(cephFS),
 				daemonRuns(),
 				write("/a/file"),
-				copied(3*time.Hour),
+				copied(30*time.Minute), // this is within its schedule
 				childtest.Delete(cephFS),
 				deletionBlocked(cephFS, "mirroring peer", "only after you remove the peer"),
 

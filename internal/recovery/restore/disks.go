@@ -201,7 +201,8 @@ func (r *run) checkReplaceable(ctx context.Context) error {
 		return nil
 	}
 	return fmt.Errorf("cluster %s, which the CephCluster runs now, may hold new data in %s: copy what you need, or set their reclaim policy to Retain; "+
-		"then delete them with their claims, and run this again: see %s#a-second-cluster-has-started", r.replacedFSID, kit.Few(users), disksGuide)
+		"then delete them with their claims, remove those named kept-... with kubectl castellan -n %s bucket purge --all, and run this again: "+
+		"see %s#a-second-cluster-has-started", r.replacedFSID, kit.Few(users), r.Namespace, disksGuide)
 }
 
 // readVersion returns the version of the CephCluster's image, which the operator detects. store may be nil. Another major

@@ -113,8 +113,9 @@ func (s State) Lost(name string, known Evidence) loss.List {
 	recordedID := s.protectionOf(name).PoolID
 	id := cmp.Or(recordedID, known.ID)
 
-	// A restore may have brought back an outdated record or an outdated status, so one matching ID is enough.
-	isSamePool := exists && (id == 0 || have.ID == recordedID || have.ID == known.ID)
+	// A restore may have brought back an outdated record or an outdated status, so one matching ID is enough. Without a record,
+	// the status may be Rook's, and the pool may have been replaced on purpose long ago.
+	isSamePool := exists && (recordedID == 0 || have.ID == recordedID || have.ID == known.ID)
 	neverExisted := id == 0 && !known.Existed
 	if isSamePool || neverExisted {
 		return nil

@@ -83,9 +83,12 @@ func (s state) newRecord() keptbuckets.Record {
 }
 
 // isKept reports whether the deletion of this claim has recorded its bucket. An earlier claim's record does not count,
-// because it would expire too soon.
+// because it would expire too soon. Neither does a record that lacks a Retain which was set since.
 func (s state) isKept() bool {
-	return s.kept != nil && s.kept.Spec.AdditionalState[stateDeletedClaim] == string(s.claim.UID)
+	if s.kept == nil || s.kept.Spec.AdditionalState[stateDeletedClaim] != string(s.claim.UID) {
+		return false
+	}
+	return keptbuckets.Record{ObjectBucket: s.kept}.Retained() || !keptbuckets.Record{ObjectBucket: s.desiredOB}.Retained()
 }
 
 // worthKeeping reports whether the claim's bucket, which must exist, has objects, other users or the policy Retain.

@@ -295,6 +295,27 @@ func TestExpiryHasGuards(t *testing.T) {
 	}
 }
 
+// An administrator sets Retain while the claim's deletion waits, after its record has been written.
+func TestLateRetainRewritesTheRecord(t *testing.T) {
+	withPolicy := func(policy corev1.PersistentVolumeReclaimPolicy) *objectBucket {
+		ob := &objectBucket{}
+		ob.Spec.ReclaimPolicy = &policy
+		ob.Spec.AdditionalState = map[string]string{stateDeletedClaim: "uid"}
+		return ob
+	}
+
+	var s state
+	s.claim = newClaim("app", "delete", "photos")
+	s.claim.UID = "uid"
+	s.kept = withPolicy(corev1.PersistentVolumeReclaimDelete)
+	for policy, want := range map[corev1.PersistentVolumeReclaimPolicy]bool{"Delete": true, "Retain": false} {
+		s.desiredOB = withPolicy(policy)
+		if got := s.isKept(); got != want {
+			t.Errorf("with the policy %s, a record with Delete suffices: %t, want %t", policy, got, want)
+		}
+	}
+}
+
 func TestMissedExpiryStartsAgain(t *testing.T) {
 	f := withKeptPhotos(t)
 	playAt(t, f, maxOverdue+time.Minute, hasItsObject)

@@ -35,10 +35,6 @@ func (p *Plan) convert(obj object, hosts, claimUIDs map[string]string) bool {
 		p.convertPVC(obj, hosts)
 	case bucketKind:
 		remove(obj, "spec claimRef resourceVersion")
-		// A kept bucket may have been given back since the backup, to a claim that is yet to be applied. So it never expires.
-		if obj.GetLabels()[names.KeptForLabel] != "" {
-			_ = unstructured.SetNestedField(obj.Object, "Retain", "spec", "reclaimPolicy") // the operator wrote the spec
-		}
 		// The restored claim gets a new UID, so the old one is removed from claimRef. But if the saved claim is not the one in
 		// claimRef, it is a later claim of the same name that was refused this bucket. The UID then stays, and keeps it refused.
 		if claimUIDs[ClaimOf(obj)] == fieldpath.String(obj, "spec", "claimRef", "uid") {
@@ -66,6 +62,9 @@ func (p *Plan) convert(obj object, hosts, claimUIDs map[string]string) bool {
 // isLeftOut reports whether restoring a saved object would do harm.
 func (p *Plan) isLeftOut(obj object) bool {
 	switch obj.GetKind() {
+	case bucketKind:
+		// A kept bucket may have been given to another claim since the backup. Its record would purge it, or give it to the old one.
+		return obj.GetLabels()[names.KeptForLabel] != ""
 	case "Service":
 		return true // its cluster IP may be outside the new Service range
 	case "ConfigMap":
