@@ -41,7 +41,7 @@ func TestPlatformValues(t *testing.T) {
 			CephBlockPool/ceph-blockpool .spec.replicated.size 3
 			CephFilesystem/ceph-filesystem absent`},
 		"zones-pvcs.yaml": {page: "guides/osds-on-pvcs.md", chart: cluster, want: `
-			CephCluster/rook-ceph .spec.storage.useAllDevices
+			CephCluster/rook-ceph .spec.storage.storageClassDeviceSets[0].count 3
 			CephBlockPool/builtin-mgr .spec.failureDomain zone
 			StorageClass/ceph-block .mountOptions ["discard"]`},
 		"single-node.yaml": {page: "getting-started/single-node.md", chart: cluster, want: `
