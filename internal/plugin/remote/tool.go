@@ -2,6 +2,7 @@ package remote
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"net/http/httputil"
@@ -34,15 +35,19 @@ func CallTool(in io.Reader, out io.Writer, connect func(in io.Reader, out io.Wri
 		_ = output.Close()
 	}()
 
-	code, err := unframeOutput(fromPod, out)
+	code, written, err := unframeOutput(fromPod, out)
 	_ = toPod.Close()
 	_ = fromPod.CloseWithError(err)
 
 	// The connection is awaited in any case, because it also carries standard error.
-	if connectErr := <-ended; err != nil && connectErr != nil {
+	connectErr := <-ended
+	switch {
+	case err == nil:
+		return code, nil
+	case written == 0 && connectErr != nil:
 		return 0, connectErr
 	}
-	return code, err
+	return 0, fmt.Errorf("the output is incomplete after %d bytes: %w", written, cmp.Or(connectErr, err))
 }
 
 // frameInput sends a tool's input. If in fails, the stream ends without its last chunk, and the pod kills the tool.
@@ -68,14 +73,11 @@ func unframeInput(from io.Reader, to io.WriteCloser) {
 }
 
 // unframeOutput copies framed output, and returns the exit code that follows it.
-func unframeOutput(from io.Reader, to io.Writer) (code int, err error) {
+func unframeOutput(from io.Reader, to io.Writer) (code int, written int64, err error) {
 	r := bufio.NewReader(from)
-	written, err := io.Copy(to, httputil.NewChunkedReader(r))
+	written, err = io.Copy(to, httputil.NewChunkedReader(r))
 	if err == nil {
 		_, err = fmt.Fscanf(r, "%d;", &code)
 	}
-	if err != nil {
-		return 0, fmt.Errorf("the output is incomplete after %d bytes: %w", written, err)
-	}
-	return code, nil
+	return code, written, err
 }
