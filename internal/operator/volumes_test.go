@@ -2,20 +2,25 @@ package operator
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	eventsv1 "k8s.io/api/events/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/types"
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kube/cached"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -56,8 +61,9 @@ func TestOnlyOwnVolumesAreCached(t *testing.T) {
 	}
 }
 
-// The operator has the RBAC and the admission policies in deploy/. One volume is retained when its PVC is deleted, and expires
-// a second later. The other is handed over to a user who sets its reclaim policy to Retain.
+// The operator has the RBAC and the admission policies in deploy/. One volume is retained when its PVC is deleted. Without
+// a Ceph to show that it is unused, it does not expire, so the test sends the expiry's patch as the operator. The other volume
+// is handed over to a user who sets its reclaim policy to Retain.
 func TestRetention(t *testing.T) {
 	testlevel.Integration(t)
 	c, ctx := server.Client(t, scheme()), t.Context()
@@ -114,6 +120,31 @@ func TestRetention(t *testing.T) {
 		return cmp.Or(c.Delete(ctx, pvc), c.Patch(ctx, pvc, dropOtherFinalizers))
 	}
 
+	expire := func() error {
+		eventually(t, "the expiry is blocked", func() error {
+			var events eventsv1.EventList
+			if err := c.List(ctx, &events); err != nil {
+				return err
+			}
+			if !slices.ContainsFunc(events.Items, func(e eventsv1.Event) bool { return e.Reason == "ExpiryBlocked" }) {
+				return errors.New("there is no such event")
+			}
+			return c.Get(ctx, client.ObjectKeyFromObject(expiring), expiring)
+		})
+
+		config, err := clientcmd.BuildConfigFromFlags("", f.kubeconfig)
+		if err != nil {
+			return err
+		}
+		operator, err := client.New(config, client.Options{})
+		if err != nil {
+			return err
+		}
+		before := expiring.DeepCopy()
+		volumes.EndRetention(expiring)
+		return operator.Patch(ctx, expiring, client.MergeFrom(before))
+	}
+
 	// A step expects the volume's reclaim policy, labels and annotations, as fmt prints them.
 	const protected = "Delete map[castellan.ceph.io/retention:1s] map[other:kept]"
 	retained := fmt.Sprintf("Retain map[%s:%s castellan.ceph.io/retention:1s] map[other:kept]", names.DeletedPVCLabel, pvcs[expiring.Name].UID)
@@ -124,7 +155,7 @@ func TestRetention(t *testing.T) {
 	}{
 		{pv: expiring, do: bind(expiring), want: protected},
 		{pv: expiring, do: deletePVC, want: retained},
-		{pv: expiring, do: setPhase(expiring, corev1.VolumeReleased), want: "Delete map[] map[other:kept]"},
+		{pv: expiring, do: func() error { return cmp.Or(setPhase(expiring, corev1.VolumeReleased)(), expire()) }, want: "Delete map[] map[other:kept]"},
 		{pv: keptByUser, do: bind(keptByUser), want: protected},
 		{pv: keptByUser, do: userSetsRetain, want: "Retain map[] map[other:kept]"},
 	} {

@@ -210,7 +210,7 @@ func followGuide(t *testing.T, bin, method, install string) {
 	restarts := "mgr-a mgr-b"
 	if method == "manifests" { // TestRebuildAfterSwitch finishes with Helm
 		sh(finish...)
-		restarts += " " + rbdDriver + "-ctrlplugin " + rbdDriver + "-nodeplugin"
+		restarts += " mon-a mon-b mon-c " + rbdDriver + "-ctrlplugin " + rbdDriver + "-nodeplugin"
 		sh(guide.Adoption.Section(t, "Remove the rest of Rook's manifests")...)
 	} else {
 		// Rook has become the manager of the fields that it has rewritten.

@@ -66,6 +66,10 @@ func TestRebuildAfterSwitch(t *testing.T) {
 					`--set-string "image.repository=${IMAGE%:*},image.tag=${IMAGE##*:}"`, awaitCRDs,
 				"helm -n rook-ceph install ceph-csi-drivers deploy/charts/ceph-csi-drivers -f drivers-values.yaml")
 			rebuilt.reconcile()
+
+			// A new driver also gets the safe defaults, which no file sets.
+			rebuilt.sh("kubectl -n rook-ceph annotate daemonsets --all castellan.ceph.io/safe-defaults-")
+			rebuilt.reconcile()
 			old.equal("the rebuilt drivers", old.csiView(), rebuilt.csiView())
 
 			for _, term := range []terminal{old, rebuilt} {

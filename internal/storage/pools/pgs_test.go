@@ -139,6 +139,16 @@ func TestMinimumPGsOfNewPool(t *testing.T) {
 }
 
 // Two existing pools must keep their PGs: one that was created without the operator, and one whose spec loses the flag bulk.
+func TestCountInTheSpecLowersTheDefaultMinimum(t *testing.T) {
+	fake := cephtest.Healthy(t, 3, 1)
+	applyAndAutoscale(t, fake, replicatedWith("vms", nil))
+
+	got := applyAndAutoscale(t, fake, replicatedWith("vms", map[string]string{"pg_num": "8", "pg_autoscale_mode": "off"}))["vms"]
+	if got.PGNumTarget != 8 || got.Number("pg_num_min") != 8 {
+		t.Errorf("the pool has %d PGs and a minimum of %d, want 8 for both", got.PGNumTarget, got.Number("pg_num_min"))
+	}
+}
+
 func TestExistingPoolKeepsItsPGs(t *testing.T) {
 	fake := cephtest.Healthy(t, 3, 1)
 	if err := pool.Create(pool.Spec{Name: "adopted"}).Do(t.Context(), fake); err != nil {

@@ -135,6 +135,11 @@ func (s State) planSettings(desired Desired, have pool.Detail) (changes kit.Each
 			continue
 		}
 
+		// Ceph refuses a count below the pool's minimum, which the operator or a gateway may have chosen.
+		if key == "pg_num" && desired.number(key) < have.Number("pg_num_min") && want["pg_num_min"].value == "" {
+			changes = append(changes, set(desired.Name, setting{"pg_num_min", wanted.value, wanted.field}))
+		}
+
 		// The user is told about a change that moves data, and about one that replaces a value which the spec has
 		// set before, because that may undo a change made in Ceph.
 		var action kit.Action = set(desired.Name, wanted)
