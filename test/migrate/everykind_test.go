@@ -157,7 +157,7 @@ func TestEveryKindSurvivesGit(t *testing.T) {
 
 // No volume names the client, so nothing shows that its key is in use. That key must survive a rename, but not a pause.
 func TestKeyOfAPrunedClientStopsWorkingAfterAMinute(t *testing.T) {
-	g := &gitChange{gitOps: newGitOps(t), kind: "CephClient", gitSubject: gitSubject{name: "example"}}
+	g := &gitChange{gitOps: newGitOps(t), kind: "CephClient", name: "example"}
 	g.onlyKind = g.kind
 	key := g.Sim.Ceph.Key("client.example")
 
