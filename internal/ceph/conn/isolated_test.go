@@ -178,6 +178,25 @@ func TestChildProcessReportsARejectedKey(t *testing.T) {
 	}
 }
 
+// RGW's lists of objects that failed to sync have binary keys.
+func TestOmapWithBinaryKeysIsWholeOrAnError(t *testing.T) {
+	for count, wantError := range map[int]bool{3: false, omapPage + 1: true} {
+		all, err := readOmap(func(after string) (map[string][]byte, error) {
+			if strings.Contains(after, "\x00") {
+				t.Errorf("the cursor %q has a NUL byte", after)
+			}
+			page := map[string][]byte{}
+			for i := range min(count, omapPage) {
+				page[fmt.Sprint("bucket\x00", i)] = nil
+			}
+			return page, nil
+		})
+		if (err != nil) != wantError || (err == nil && len(all) != count) {
+			t.Errorf("%d keys: got %d, %v", count, len(all), err)
+		}
+	}
+}
+
 func TestOmapIsBounded(t *testing.T) {
 	value := make([]byte, 1<<20)
 	// pages serves an omap of n values of 1 MiB, two per page, with the keys "a", "aa", "aaa" and so on.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"syscall"
 	"time"
 
@@ -54,6 +55,9 @@ type objectReply struct {
 // peer may, decides its size. The directory of 100,000 RBD images has about 16 MB.
 const maxOmap = 64 << 20
 
+// omapPage is the number of omap entries read in one request.
+const omapPage = 512
+
 // readOmap collects the pages of an omap. page returns the entries that follow a key.
 func readOmap(page func(after string) (map[string][]byte, error)) (map[string][]byte, error) {
 	const perEntry = 64 // what a map entry costs in memory
@@ -62,7 +66,9 @@ func readOmap(page func(after string) (map[string][]byte, error)) (map[string][]
 	last := ""
 	size := 0
 	for {
-		entries, err := page(last)
+		// librados takes the cursor as a C string, so a binary key is cut, and the page repeats the keys with that prefix.
+		after, _, _ := strings.Cut(last, "\x00")
+		entries, err := page(after)
 		before := len(all)
 		for key, value := range entries {
 			all[key] = value
@@ -73,7 +79,10 @@ func readOmap(page func(after string) (map[string][]byte, error)) (map[string][]
 		if size > maxOmap {
 			return nil, fmt.Errorf("the omap has more than %d MiB", maxOmap>>20)
 		}
-		// A page without a new key is the end.
+		// A page without a new key is the end, unless repeated keys have filled it.
+		if len(all) == before && len(entries) >= omapPage {
+			return nil, fmt.Errorf("the omap has more than %d binary keys that begin alike", omapPage)
+		}
 		if err != nil || len(all) == before {
 			return all, err
 		}

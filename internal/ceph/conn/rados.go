@@ -232,9 +232,6 @@ func writeObject(io *rados.IOContext, name string, data []byte) error {
 	return io.Truncate(name, 0)
 }
 
-// omapPage is the number of omap entries read in one request.
-const omapPage = 512
-
 func omapOf(io *rados.IOContext, name string) (map[string][]byte, error) {
 	return readOmap(func(after string) (map[string][]byte, error) { return io.GetOmapValues(name, after, "", omapPage) })
 }
