@@ -66,6 +66,7 @@ func overSPDY(output, status string) http.HandlerFunc {
 			return
 		}
 		streams := map[string]chan httpstream.Stream{corev1.StreamTypeStdout: make(chan httpstream.Stream), corev1.StreamTypeError: make(chan httpstream.Stream)}
+		inputEnded := make(chan struct{})
 		conn := spdy.NewResponseUpgrader().UpgradeResponse(w, r, func(s httpstream.Stream, replied <-chan struct{}) error {
 			go func() {
 				<-replied
@@ -73,12 +74,18 @@ func overSPDY(output, status string) http.HandlerFunc {
 					stream <- s
 				} else {
 					_, _ = io.Copy(io.Discard, s)
+					close(inputEnded)
 				}
 			}()
 			return nil
 		})
 		defer func() { _ = conn.Close() }()
 		_, _ = io.WriteString(<-streams[corev1.StreamTypeStdout], output)
+
+		// A tool's pod waits for the end of its input, because closing with unread input resets the connection.
+		if status != "" && r.URL.Query().Get("stdin") == "true" {
+			<-inputEnded
+		}
 		if errorStream := <-streams[corev1.StreamTypeError]; status != "" {
 			_, _ = io.WriteString(errorStream, status)
 		}
