@@ -89,6 +89,7 @@ sections:
       readme: Helm charts with Rook's values
     - name: "The charts' [defaults](reference/charts.md#defaults): disks, PGs, alerts and drains"
       tests: TestDefaultInstall
+      limits: Without CPU and memory requests, and with the stand-in for ceph-csi
     - name: The charts' default limits, mgr modules and autoscaler, on nodes like those of [Talos](platforms/talos.md)
       tests: TestDefaults
       limits: Without CPU and memory requests, and never on Talos itself
@@ -177,6 +178,7 @@ sections:
       readme: OSDs on PVCs
     - name: "[The loss of a zone](reference/single-faults.md), with mons and OSDs on PVCs"
       tests: TestZoneLoss
+      limits: With the lab's own zonal volumes, never with a cloud's CSI driver
     - name: "[OSD keys](guides/osd-encryption.md) in Vault"
       tests: TestKernelNode internal/kms/provider/TestRealVault
       since: 2027-01-01T15:30:00Z
