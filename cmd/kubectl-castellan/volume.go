@@ -134,7 +134,7 @@ func purgeVolumeCmd(c *connection) *cobra.Command {
 	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none plugin.Outcome, _ error) {
 		named := len(args) == 1
 		switch {
-		case *all && named, !*all && !named:
+		case *all == named:
 			return none, errors.New("name what a volume is stored as, or pass --all")
 		case *all && (target.Explicit || target.Name != ""):
 			return none, errors.New("--all covers all namespaces and Ceph clusters: leave out -n and --ceph-cluster")

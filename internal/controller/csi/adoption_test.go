@@ -128,8 +128,7 @@ func wantInTemplates(t *testing.T, world *kittest.World, word string) {
 // pods have more flags than ours, no init container, and ServiceAccounts with the prefix "release-".
 func formerWorld(t *testing.T) *kittest.World {
 	t.Helper()
-	older := driverState{opt: Options{ServiceAccountPrefix: "release-", OperatorImage: "none"}, daemonSet: &appsv1.DaemonSet{}}
-	objects, err := layout.Build(older.layoutInput(rotatingDriver()))
+	objects, err := layout.Build(driverState{opt: Options{ServiceAccountPrefix: "release-", OperatorImage: "none"}}.layoutInput(rotatingDriver()))
 	if err != nil {
 		t.Fatal(err)
 	}

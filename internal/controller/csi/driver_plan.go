@@ -31,10 +31,6 @@ func (s driverState) layoutInput(d *csiv1.Driver) layout.Input {
 		OperatorImage:        s.opt.OperatorImage,
 		OperatorPullPolicy:   s.opt.OperatorPullPolicy,
 	}
-	if s.hasSafeDefaults() {
-		in.Spec = layout.WithSafeDefaults(in.Spec)
-	}
-
 	// The accounts are known only after observePrerequisites.
 	if s.controllerAccount != "" {
 		in.Spec.ControllerPlugin.ServiceAccountName = &s.controllerAccount
@@ -78,6 +74,9 @@ func (*driverController) Plan(driver *csiv1.Driver, state driverState) kit.Plan 
 	}
 
 	input := state.layoutInput(driver)
+	if state.hasSafeDefaults() {
+		input.Spec = layout.WithSafeDefaults(input.Spec)
+	}
 	objects, err := state.build(driver, &input)
 	if err != nil {
 		status.Status.Message = err.Error()

@@ -103,7 +103,6 @@ func (c *operatorConfigController) findVolumes(
 		}
 
 		in := driverState{opt: c.opt, defaults: defaults, imageSets: []map[string]string{images, ownImages}}.layoutInput(&driver)
-		in.Spec = layout.Merge(driver.Spec, defaults) // without the safe defaults, which do not come from the OperatorConfig
 		if layout.NeedsDefaults(in, driver.Spec, ownImages) {
 			dependent.Insert(driver.Name)
 		}

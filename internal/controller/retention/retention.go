@@ -28,10 +28,6 @@ import (
 
 type volume = corev1.PersistentVolume
 
-// maxOverdue is how long after its expiry time a volume may still expire. A longer delay means that the volume was in use,
-// that the operator was down, or that etcd was restored and has lost an undelete. The retention then starts again.
-const maxOverdue = time.Hour
-
 // recheck is how often a volume that may not expire yet is checked again. Each check lists all volumes and PVCs.
 const recheck = 15 * time.Minute
 
@@ -174,13 +170,13 @@ func planDeleted(pv *volume, now time.Time) kit.Plan {
 	switch {
 	case expires && now.Before(expiry):
 		return kit.Plan{Next: expiry.Sub(now)}
-	case expires && now.Sub(expiry) <= maxOverdue:
+	case expires && now.Sub(expiry) <= volumes.MaxOverdue:
 		return edit("expiring", pv, volumes.EndRetention)
 	case invalidRetention || invalidExpiry:
 		return kit.Plan{} // it was edited by hand; volume ls shows it
 	}
 
-	// The volume has no expiry time yet, or has missed it by more than maxOverdue.
+	// The volume has no expiry time yet, or has missed it by more than volumes.MaxOverdue.
 	return edit("setting the expiry time of", pv, func(pv *volume) {
 		// Rounded up, since the format has whole seconds.
 		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, names.ExpiresAtAnnotation, now.Add(retention+time.Second-1).UTC().Format(time.RFC3339))

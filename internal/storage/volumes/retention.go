@@ -24,6 +24,10 @@ const RootPath = "rootPath"
 // retentionPattern accepts only valid label values that fit a time.Duration.
 var retentionPattern = regexp.MustCompile(`^([1-9][0-9]{0,4})([smhd])$`)
 
+// MaxOverdue is how long after its expiry time a kept volume or bucket may still expire. A longer delay means that it was in
+// use, that the operator was down, or that etcd was restored and has lost an undelete. The retention then starts again.
+const MaxOverdue = time.Hour
+
 // ParseRetention parses the value of names.KeepDeletedAnnotation or names.RetentionLabel.
 func ParseRetention(text string) (time.Duration, error) {
 	match := retentionPattern.FindStringSubmatch(text)

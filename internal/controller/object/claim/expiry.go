@@ -17,12 +17,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/storage/keptbuckets"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
-
-// maxOverdue is how long after its expiry time a bucket may still expire. After a longer delay, its retention starts again:
-// the operator was down or etcd was restored, so the bucket may have been given back in the lost time, or a claim has used
-// it until now.
-const maxOverdue = time.Hour
 
 // keepForGood is the hint that ends every wait of a kept bucket without a loss.
 const keepForGood = "to leave the bucket in the store for good, set spec.reclaimPolicy of this ObjectBucket to Retain"
@@ -170,7 +166,7 @@ func (expiry) Plan(ob *objectBucket, observed keptState) kit.Plan {
 			names.ExpiresAtAnnotation)}
 	case observed.now.Before(expiresAt):
 		return kit.Plan{Next: expiresAt.Sub(observed.now)}
-	case observed.now.Sub(expiresAt) > maxOverdue:
+	case observed.now.Sub(expiresAt) > volumes.MaxOverdue:
 		return change("restarting the retention", func(r keptbuckets.Record) { r.SetExpiry(observed.expiryFromNow()) })
 	}
 	return change("ending the retention", keptbuckets.Record.BeginPurge)

@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/storage/keptbuckets"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
@@ -318,7 +319,7 @@ func TestLateRetainRewritesTheRecord(t *testing.T) {
 
 func TestMissedExpiryStartsAgain(t *testing.T) {
 	f := withKeptPhotos(t)
-	playAt(t, f, maxOverdue+time.Minute, hasItsObject)
+	playAt(t, f, volumes.MaxOverdue+time.Minute, hasItsObject)
 	playAt(t, f, -day, hasItsObject)
 	playAt(t, f, time.Minute, isPurged)
 }
