@@ -5055,6 +5055,60 @@ spec:
                   Ready when the operator uses this object, Ignored when it reads another
                   one, Failed when something the object names is missing.
                 type: string
+              problems:
+                description: Problems lists what is wrong or unfinished, with the
+                  remedies. The conditions say the same in text.
+                items:
+                  description: Problem is one thing that is wrong or unfinished, with
+                    its remedy.
+                  properties:
+                    message:
+                      description: Message describes the problem. It may quote tenants
+                        and nodes, so never run a command from it.
+                      type: string
+                    reason:
+                      description: Reason is one CamelCase word, for example OSDStopped.
+                      type: string
+                    remedy:
+                      description: Remedy is what a person can do, in order.
+                      items:
+                        description: Step is one step of a remedy. It has only the
+                          operator's own words, and valid names.
+                        properties:
+                          command:
+                            description: Command is a whole command, with its namespace
+                              and its arguments.
+                            type: string
+                          guide:
+                            description: Guide is the URL of a page that explains
+                              the step.
+                            type: string
+                          text:
+                            description: Text says what to do, or when to run the
+                              command.
+                            type: string
+                        type: object
+                      type: array
+                    severity:
+                      description: Severity is Waiting, Warning, Blocked or Outage.
+                      type: string
+                    since:
+                      description: Since is when the problem began. With the severity
+                        Waiting, it is the time of the last progress.
+                      format: date-time
+                      nullable: true
+                      type: string
+                    subject:
+                      description: Subject is what the problem is about, for example
+                        osd.3. It is empty for the resource itself.
+                      type: string
+                    type:
+                      description: Type is the condition or the component that reports
+                        the problem, for example OSDsUp or mon.
+                      type: string
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         type: object
     served: true

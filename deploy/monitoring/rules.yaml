@@ -16,9 +16,9 @@ spec:
       rules:
       - alert: CephDaemonCrash
         annotations:
-          description: A daemon crashed and its report is not archived. Find the daemon
-            with kubectl castellan -n rook-ceph ceph crash ls-new. Once it runs again,
-            run kubectl castellan -n rook-ceph ceph crash archive-all
+          description: 'A daemon crashed and its report is not archived. List the reports,
+            and read them with crash info: kubectl castellan -n rook-ceph ceph crash ls-new;
+            then archive them: kubectl castellan -n rook-ceph ceph crash archive-all'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdaemoncrash
           summary: A daemon crashed and its report is not archived
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -149,9 +149,10 @@ spec:
       rules:
       - alert: CephFilesystemDamaged
         annotations:
-          description: A filesystem has damaged metadata. Find the filesystem with kubectl
-            castellan -n rook-ceph ceph fs status, and back up what is readable before
-            any repair
+          description: 'A filesystem has damaged metadata. Reset no journal, and read
+            in the MDS''s log what it could not read; see https://docs.ceph.com/en/latest/cephfs/disaster-recovery/;
+            once that object is back or its OSDs are up again, let an MDS try a damaged
+            rank again; to get the command: kubectl castellan -n rook-ceph why cluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemdamaged
           summary: A filesystem has damaged metadata
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -166,8 +167,9 @@ spec:
           type: ceph_default
       - alert: CephFilesystemDegraded
         annotations:
-          description: An MDS rank has failed or is recovering. Watch kubectl castellan
-            -n rook-ceph ceph fs status, and do not restart an MDS that replays its journal
+          description: 'An MDS rank has failed or is recovering. Wait while an MDS takes
+            over and replays its journal, and do not restart it; to see the progress:
+            kubectl castellan -n rook-ceph ceph fs status'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemdegraded
           summary: An MDS rank has failed or is recovering
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -182,9 +184,8 @@ spec:
           type: ceph_default
       - alert: CephFilesystemFailureNoStandby
         annotations:
-          description: No standby can replace a failed MDS. Find the filesystem with kubectl
-            castellan -n rook-ceph ceph fs status, and what stops its MDS with kubectl
-            castellan -n rook-ceph why cephfilesystem/NAME
+          description: No standby can replace a failed MDS. Start the MDS pods that do
+            not run, or lower spec.metadataServer.activeCount of the CephFilesystem
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemfailurenostandby
           summary: No standby can replace a failed MDS
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -199,9 +200,8 @@ spec:
           type: ceph_default
       - alert: CephFilesystemInsufficientStandby
         annotations:
-          description: A filesystem has too few standbys. Find the filesystem with kubectl
-            castellan -n rook-ceph ceph fs status, and let its metadataServer.placement
-            allow a node for each MDS
+          description: A filesystem has too few standbys. Check that spec.metadataServer.placement
+            of the CephFilesystem leaves a node for each of its pods, two per activeCount
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesysteminsufficientstandby
           summary: A filesystem has too few standbys
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -215,9 +215,9 @@ spec:
           type: ceph_default
       - alert: CephFilesystemMDSRanksLow
         annotations:
-          description: A filesystem has fewer active ranks than configured. Find the filesystem
-            with kubectl castellan -n rook-ceph ceph fs status, and start its missing
-            MDS or lower metadataServer.activeCount
+          description: A filesystem has fewer active ranks than configured. Start the
+            MDS pods that do not run, or lower spec.metadataServer.activeCount of the
+            CephFilesystem
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemmdsrankslow
           summary: A filesystem has fewer active ranks than configured
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -231,9 +231,9 @@ spec:
           type: ceph_default
       - alert: CephFilesystemOffline
         annotations:
-          description: A filesystem has no active MDS. Find the filesystem with kubectl
-            castellan -n rook-ceph ceph fs status, and what stops its MDS with kubectl
-            castellan -n rook-ceph why cephfilesystem/NAME
+          description: 'A filesystem has no active MDS. If the filesystem was taken down
+            by hand, let the MDSs join it when that work is done; to get the command:
+            kubectl castellan -n rook-ceph why cluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemoffline
           summary: A filesystem has no active MDS
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -248,9 +248,9 @@ spec:
           type: ceph_default
       - alert: CephFilesystemReadOnly
         annotations:
-          description: A filesystem has become read-only. Find the MDS with kubectl castellan
-            -n rook-ceph ceph health detail, fix the write error in its log, and run kubectl
-            castellan -n rook-ceph ceph mds fail NAME
+          description: 'A filesystem has become read-only. Repair the metadata pool, to
+            which a write has failed; then let another MDS take over; to get the command:
+            kubectl castellan -n rook-ceph why cluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemreadonly
           summary: A filesystem has become read-only
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -284,9 +284,10 @@ spec:
           type: ceph_default
       - alert: CephMgrModuleCrash
         annotations:
-          description: A mgr module crashed. Find the module with kubectl castellan -n
-            rook-ceph ceph crash ls-new, and restart it with kubectl castellan -n rook-ceph
-            ceph mgr fail
+          description: 'A mgr module crashed. List the reports, and read them with crash
+            info: kubectl castellan -n rook-ceph ceph crash ls-new; then archive them:
+            kubectl castellan -n rook-ceph ceph crash archive-all; restart the modules:
+            kubectl castellan -n rook-ceph ceph mgr fail'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmgrmodulecrash
           summary: A mgr module crashed
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -343,9 +344,9 @@ spec:
       rules:
       - alert: CephMonClockSkew
         annotations:
-          description: The clocks of the mons' nodes disagree. Find the mon with kubectl
-            castellan -n rook-ceph ceph time-sync-status, and repair time synchronization
-            on its node
+          description: The clocks of the mons' nodes disagree. Synchronize the clocks
+            of all mons' nodes with the same NTP servers; Ceph allows a difference of
+            0.05 s
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmonclockskew
           summary: The clocks of the mons' nodes disagree
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -359,9 +360,9 @@ spec:
           type: ceph_default
       - alert: CephMonDiskspaceCritical
         annotations:
-          description: A mon's filesystem is almost full. Find the mon with kubectl castellan
-            -n rook-ceph ceph health detail, and free space in dataDirHostPath on its
-            node or expand its PVC
+          description: A mon's filesystem is almost full. Free space on the node's filesystem
+            of spec.dataDirHostPath, such as old images and logs, or expand the mon's
+            PVC if it has one; never delete files in store.db
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmondiskspacecritical
           summary: A mon's filesystem is almost full
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -376,8 +377,9 @@ spec:
           type: ceph_default
       - alert: CephMonDiskspaceLow
         annotations:
-          description: A mon's filesystem is filling up. Find the mon with kubectl castellan
-            -n rook-ceph ceph health detail, and remove old logs and images from its node
+          description: A mon's filesystem is filling up. Free space on the node's filesystem
+            of spec.dataDirHostPath, such as old images and logs, or expand the mon's
+            PVC if it has one; never delete files in store.db
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmondiskspacelow
           summary: A mon's filesystem is filling up
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -1090,7 +1092,9 @@ spec:
             by (ceph_daemon) (ceph_osd_stat_bytes_used{namespace="rook-ceph"} / (ceph_osd_stat_bytes{namespace="rook-ceph"}
             > 0))))))` | sortByLabel "ceph_daemon" }} (fullest: {{ range $i, $s := . }}{{
             if $i }}, {{ end }}{{ or .Labels.ceph_daemon .Labels.name }}{{ with .Labels.hostname
-            }} on {{ . }}{{ end }}{{ end }}){{ end }}. Add a disk, or free space: https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md'
+            }} on {{ . }}{{ end }}{{ end }}){{ end }}. Free space, or add a disk to each
+            host, before spec.storage.fullRatio blocks all writes; see https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md;
+            to find the largest volumes: kubectl castellan volume ls'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdbackfillfull
           summary: 'An OSD is too full to accept backfill{{ with query `topk(10, group
             by (ceph_daemon, hostname) (ceph_osd_metadata{namespace="rook-ceph"} or ceph_mon_metadata{namespace="rook-ceph"})
@@ -1111,12 +1115,12 @@ spec:
           type: ceph_default
       - alert: CephOSDDown
         annotations:
-          description: 'An OSD is down{{ with query `topk(10, group by (ceph_daemon, hostname)
+          description: An OSD is down{{ with query `topk(10, group by (ceph_daemon, hostname)
             (ceph_osd_metadata{namespace="rook-ceph"} or ceph_mon_metadata{namespace="rook-ceph"})
             and on (ceph_daemon) (ceph_osd_up{namespace="rook-ceph"} == 0))` | sortByLabel
             "ceph_daemon" }} ({{ range $i, $s := . }}{{ if $i }}, {{ end }}{{ or .Labels.ceph_daemon
             .Labels.name }}{{ with .Labels.hostname }} on {{ . }}{{ end }}{{ end }}){{
-            end }}. Find out whether the node, pod or disk has failed: https://github.com/castellan-storage/castellan/blob/main/docs/operations/troubleshooting.md#an-osd-is-down'
+            end }}. Bring the OSD back, or replace its disk; see https://github.com/castellan-storage/castellan/blob/main/docs/operations/troubleshooting.md#an-osd-is-down
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosddown
           summary: An OSD is down{{ with query `topk(10, group by (ceph_daemon, hostname)
             (ceph_osd_metadata{namespace="rook-ceph"} or ceph_mon_metadata{namespace="rook-ceph"})
@@ -1187,8 +1191,10 @@ spec:
             by (ceph_daemon) (ceph_osd_stat_bytes_used{namespace="rook-ceph"} / (ceph_osd_stat_bytes{namespace="rook-ceph"}
             > 0))))))` | sortByLabel "ceph_daemon" }} (fullest: {{ range $i, $s := . }}{{
             if $i }}, {{ end }}{{ or .Labels.ceph_daemon .Labels.name }}{{ with .Labels.hostname
-            }} on {{ . }}{{ end }}{{ end }}){{ end }}. Add a disk, or make room to delete:
-            https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md#the-cluster-is-full'
+            }} on {{ . }}{{ end }}{{ end }}){{ end }}. Stop the applications that write,
+            and raise spec.storage.fullRatio by 0.01 but not above 0.96, so that deletions
+            work; then free space or add disks, and lower the ratio again; see https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md;
+            to find the largest volumes: kubectl castellan volume ls'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdfull
           summary: 'A full OSD blocks writes{{ with query `topk(10, group by (ceph_daemon,
             hostname) (ceph_osd_metadata{namespace="rook-ceph"} or ceph_mon_metadata{namespace="rook-ceph"})
@@ -1210,12 +1216,12 @@ spec:
           type: ceph_default
       - alert: CephOSDHostDown
         annotations:
-          description: 'All OSDs of a host are down{{ with query `topk(10, group by (ceph_daemon,
+          description: All OSDs of a host are down{{ with query `topk(10, group by (ceph_daemon,
             hostname) (ceph_osd_metadata{namespace="rook-ceph"} or ceph_mon_metadata{namespace="rook-ceph"})
             and on (ceph_daemon) (ceph_osd_up{namespace="rook-ceph"} == 0))` | sortByLabel
             "ceph_daemon" }} ({{ range $i, $s := . }}{{ if $i }}, {{ end }}{{ or .Labels.ceph_daemon
             .Labels.name }}{{ with .Labels.hostname }} on {{ . }}{{ end }}{{ end }}){{
-            end }}. Start the node, or replace it if it is gone for good: https://github.com/castellan-storage/castellan/blob/main/docs/operations/node-replacement.md'
+            end }}. Bring the OSD back, or replace its disk; see https://github.com/castellan-storage/castellan/blob/main/docs/operations/troubleshooting.md#an-osd-is-down
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdhostdown
           summary: All OSDs of a host are down{{ with query `topk(10, group by (ceph_daemon,
             hostname) (ceph_osd_metadata{namespace="rook-ceph"} or ceph_mon_metadata{namespace="rook-ceph"})
@@ -1235,9 +1241,8 @@ spec:
           type: ceph_default
       - alert: CephOSDInternalDiskSizeMismatch
         annotations:
-          description: An OSD's recorded size differs from its device. Find the OSD with
-            kubectl castellan -n rook-ceph ceph health detail, and rebuild it with kubectl
-            castellan -n rook-ceph osd replace ID
+          description: An OSD's recorded size differs from its device. Replace the OSDs
+            that the check names, one at a time; see https://github.com/castellan-storage/castellan/blob/main/docs/operations/osd-replacement.md
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdinternaldisksizemismatch
           summary: An OSD's recorded size differs from its device
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -1258,7 +1263,9 @@ spec:
             by (ceph_daemon) (ceph_osd_stat_bytes_used{namespace="rook-ceph"} / (ceph_osd_stat_bytes{namespace="rook-ceph"}
             > 0))))))` | sortByLabel "ceph_daemon" }} (fullest: {{ range $i, $s := . }}{{
             if $i }}, {{ end }}{{ or .Labels.ceph_daemon .Labels.name }}{{ with .Labels.hostname
-            }} on {{ . }}{{ end }}{{ end }}){{ end }}. Add a disk, or free space: https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md'
+            }} on {{ . }}{{ end }}{{ end }}){{ end }}. Free space, or add a disk to each
+            host, before spec.storage.fullRatio blocks all writes; see https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md;
+            to find the largest volumes: kubectl castellan volume ls'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdnearfull
           summary: 'An OSD is nearly full{{ with query `topk(10, group by (ceph_daemon,
             hostname) (ceph_osd_metadata{namespace="rook-ceph"} or ceph_mon_metadata{namespace="rook-ceph"})
@@ -1280,9 +1287,8 @@ spec:
           type: ceph_default
       - alert: CephOSDReadErrors
         annotations:
-          description: An OSD's reads succeed only when retried. Find the OSD with kubectl
-            castellan -n rook-ceph ceph health detail, and check its node's kernel log
-            for memory pressure and disk errors
+          description: An OSD's reads succeed only when retried. Check the node's kernel
+            log and the disk's cable; if the disk is at fault, replace it; see https://github.com/castellan-storage/castellan/blob/main/docs/operations/osd-replacement.md
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdreaderrors
           summary: An OSD's reads succeed only when retried
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -1296,9 +1302,9 @@ spec:
           type: ceph_default
       - alert: CephOSDTimeoutsClusterNetwork
         annotations:
-          description: OSD heartbeats are slow on the cluster network. Find the slow OSDs
-            with kubectl castellan -n rook-ceph ceph health detail, and check the replication
-            link and MTU of the node that they share
+          description: OSD heartbeats are slow on the cluster network. Check the node
+            that these OSDs have in common for packet loss, a saturated link, or another
+            MTU than its peers
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdtimeoutsclusternetwork
           summary: OSD heartbeats are slow on the cluster network
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -1312,9 +1318,9 @@ spec:
           type: ceph_default
       - alert: CephOSDTimeoutsPublicNetwork
         annotations:
-          description: OSD heartbeats are slow on the public network. Find the slow OSDs
-            with kubectl castellan -n rook-ceph ceph health detail, and check the link
-            and MTU of the node that they share
+          description: OSD heartbeats are slow on the public network. Check the node that
+            these OSDs have in common for packet loss, a saturated link, or another MTU
+            than its peers
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdtimeoutspublicnetwork
           summary: OSD heartbeats are slow on the public network
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -1328,9 +1334,8 @@ spec:
           type: ceph_default
       - alert: CephOSDTooManyRepairs
         annotations:
-          description: An OSD has repaired many failed reads. Find the OSD with kubectl
-            castellan -n rook-ceph ceph health detail, and replace its disk with kubectl
-            castellan -n rook-ceph osd replace ID
+          description: An OSD has repaired many failed reads. Check the node's kernel
+            log and the disk's cable; if the disk is at fault, replace it; see https://github.com/castellan-storage/castellan/blob/main/docs/operations/osd-replacement.md
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdtoomanyrepairs
           summary: An OSD has repaired many failed reads
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -1389,7 +1394,9 @@ spec:
             by (ceph_daemon) (ceph_osd_stat_bytes_used{namespace="rook-ceph"} / (ceph_osd_stat_bytes{namespace="rook-ceph"}
             > 0))))))` | sortByLabel "ceph_daemon" }} (fullest: {{ range $i, $s := . }}{{
             if $i }}, {{ end }}{{ or .Labels.ceph_daemon .Labels.name }}{{ with .Labels.hostname
-            }} on {{ . }}{{ end }}{{ end }}){{ end }}. Add a disk, or free space: https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md'
+            }} on {{ . }}{{ end }}{{ end }}){{ end }}. Free space, or add a disk to each
+            host, before spec.storage.fullRatio blocks all writes; see https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md;
+            to find the largest volumes: kubectl castellan volume ls'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgbackfillatrisk
           summary: 'Full OSDs block backfill{{ with query `topk(10, group by (ceph_daemon,
             hostname) (ceph_osd_metadata{namespace="rook-ceph"} or ceph_mon_metadata{namespace="rook-ceph"})
@@ -1411,8 +1418,9 @@ spec:
           type: ceph_default
       - alert: CephPGNotDeepScrubbed
         annotations:
-          description: Deep scrubs are overdue. Unset the flag nodeep-scrub if it is set.
-            Otherwise raise osd_deep_scrub_interval in spec.cephConfig
+          description: 'Deep scrubs are overdue. If this returns, raise osd_deep_scrub_interval
+            in spec.cephConfig.global; scrub these PGs now; to get the command: kubectl
+            castellan -n rook-ceph why cluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgnotdeepscrubbed
           summary: Deep scrubs are overdue
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -1426,8 +1434,9 @@ spec:
           type: ceph_default
       - alert: CephPGNotScrubbed
         annotations:
-          description: Scrubs are overdue. Once recovery has ended, allow scrubs with
-            kubectl castellan -n rook-ceph ceph osd unset noscrub
+          description: 'Scrubs are overdue. If this returns, raise osd_deep_scrub_interval
+            in spec.cephConfig.global; scrub these PGs now; to get the command: kubectl
+            castellan -n rook-ceph why cluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgnotscrubbed
           summary: Scrubs are overdue
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -1448,7 +1457,9 @@ spec:
             by (ceph_daemon) (ceph_osd_stat_bytes_used{namespace="rook-ceph"} / (ceph_osd_stat_bytes{namespace="rook-ceph"}
             > 0))))))` | sortByLabel "ceph_daemon" }} (fullest: {{ range $i, $s := . }}{{
             if $i }}, {{ end }}{{ or .Labels.ceph_daemon .Labels.name }}{{ with .Labels.hostname
-            }} on {{ . }}{{ end }}{{ end }}){{ end }}. Add a disk, or free space: https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md'
+            }} on {{ . }}{{ end }}{{ end }}){{ end }}. Free space, or add a disk to each
+            host, before spec.storage.fullRatio blocks all writes; see https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md;
+            to find the largest volumes: kubectl castellan volume ls'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgrecoveryatrisk
           summary: 'Full OSDs block recovery{{ with query `topk(10, group by (ceph_daemon,
             hostname) (ceph_osd_metadata{namespace="rook-ceph"} or ceph_mon_metadata{namespace="rook-ceph"})
@@ -1504,8 +1515,9 @@ spec:
             (ceph_pg_inconsistent{namespace="rook-ceph"} > 0))` | sortByLabel "name" }}
             (pools: {{ range $i, $s := . }}{{ if $i }}, {{ end }}{{ or .Labels.ceph_daemon
             .Labels.name }}{{ with .Labels.hostname }} on {{ . }}{{ end }}{{ end }}){{
-            end }}. Find the PG with kubectl castellan -n rook-ceph ceph health detail,
-            and repair it if its other copies are intact: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgsdamaged'
+            end }}. Look for a failing disk: kubectl castellan -n rook-ceph osd ls; repair
+            the bad copies from the good ones; to get the command: kubectl castellan -n
+            rook-ceph why cluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgsdamaged
           summary: 'A scrub found inconsistent data{{ with query `topk(10, group by (pool_id,
             name) (ceph_pool_metadata{namespace="rook-ceph"}) and on (pool_id) (ceph_pg_inconsistent{namespace="rook-ceph"}
@@ -1524,8 +1536,9 @@ spec:
           type: ceph_default
       - alert: CephPGsHighPerOSD
         annotations:
-          description: 'The OSDs hold too many PGs. Lower the PG count of pools with little
-            data, or add OSDs: https://github.com/castellan-storage/castellan/blob/main/docs/reference/pools.md#placement-groups'
+          description: The OSDs hold too many PGs. Add OSDs or, if each OSD has 4 GiB
+            of memory, raise mon_max_pg_per_osd to 500 in spec.cephConfig.global; lowering
+            the PG count of pools with little data helps too; see https://github.com/castellan-storage/castellan/blob/main/docs/reference/pools.md#placement-groups
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgshighperosd
           summary: The OSDs hold too many PGs
         expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
@@ -1588,7 +1601,9 @@ spec:
             by (ceph_daemon) (ceph_osd_stat_bytes_used{namespace="rook-ceph"} / (ceph_osd_stat_bytes{namespace="rook-ceph"}
             > 0))))))` | sortByLabel "ceph_daemon" }} (fullest: {{ range $i, $s := . }}{{
             if $i }}, {{ end }}{{ or .Labels.ceph_daemon .Labels.name }}{{ with .Labels.hostname
-            }} on {{ . }}{{ end }}{{ end }}){{ end }}. Add a disk, or free space: https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md'
+            }} on {{ . }}{{ end }}{{ end }}){{ end }}. Free space, or add a disk to each
+            host, before spec.storage.fullRatio blocks all writes; see https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md;
+            to find the largest volumes: kubectl castellan volume ls'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolbackfillfull
           summary: 'A pool is too full for backfill{{ with query `topk(10, group by (ceph_daemon,
             hostname) (ceph_osd_metadata{namespace="rook-ceph"} or ceph_mon_metadata{namespace="rook-ceph"})
@@ -1614,8 +1629,11 @@ spec:
             > 0) > ceph_pool_percent_used{namespace="rook-ceph"} or ceph_pool_percent_used{namespace="rook-ceph"}))))`
             | sortByLabel "name" }} (fullest: {{ range $i, $s := . }}{{ if $i }}, {{ end
             }}{{ or .Labels.ceph_daemon .Labels.name }}{{ with .Labels.hostname }} on
-            {{ . }}{{ end }}{{ end }}){{ end }}. Raise the pool''s quota if it has reached
-            it. Otherwise add a disk, or make room to delete: https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md#the-cluster-is-full'
+            {{ . }}{{ end }}{{ end }}){{ end }}. If the pool has reached its quota, raise
+            quotas in its spec; otherwise stop the applications that write, and raise
+            spec.storage.fullRatio by 0.01 but not above 0.96, so that deletions work;
+            then free space or add disks, and lower the ratio again; see https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md;
+            to find the largest volumes: kubectl castellan volume ls'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolfull
           summary: 'A full pool blocks writes{{ with query `topk(10, group by (pool_id,
             name) (ceph_pool_metadata{namespace="rook-ceph"}) and on (pool_id) (topk(1,
@@ -1661,8 +1679,8 @@ spec:
             > 0) > ceph_pool_percent_used{namespace="rook-ceph"} or ceph_pool_percent_used{namespace="rook-ceph"}))))`
             | sortByLabel "name" }} (fullest: {{ range $i, $s := . }}{{ if $i }}, {{ end
             }}{{ or .Labels.ceph_daemon .Labels.name }}{{ with .Labels.hostname }} on
-            {{ . }}{{ end }}{{ end }}){{ end }}. Raise the pool''s quota if it is near
-            it. Otherwise add a disk, or free space: https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md'
+            {{ . }}{{ end }}{{ end }}){{ end }}. If the pool is near its quota, raise
+            quotas in its spec; otherwise add a disk, or free space; see https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolnearfull
           summary: 'A pool is nearly full{{ with query `topk(10, group by (pool_id, name)
             (ceph_pool_metadata{namespace="rook-ceph"}) and on (pool_id) (topk(1, max

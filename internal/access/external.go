@@ -20,7 +20,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // providerAccess says what a Reader may do with a provider, which is the Ceph cluster behind an external CephCluster.
@@ -51,9 +50,9 @@ const (
 	ProviderRetry = 5 * time.Second
 	// ImportPoll is the period for noticing new CSI Secrets, which are not watched.
 	ImportPoll = 30 * time.Second
-
-	importHint = "apply the output of `castellan external export`; see " + names.DocsURL + "guides/external-cluster.md"
 )
+
+var importRemedy = advice.Do("export the connection details at the provider, and apply them here").Guide("guides/external-cluster.md#export")
 
 // ReadingProviders returns a Reader that also opens external clusters, with a connection that sends
 // only queries and has no RADOS objects or tools.
@@ -120,9 +119,9 @@ func (r Reader) readProvider(
 	specSaysManaged := cl != nil && !cl.Spec.IsExternal()
 	if r.providers == refuseProviders || specSaysManaged {
 		return cluster, kit.Waiting(kit.Wait{
-			Reason: ReasonExternal, Blocked: true, For: time.Minute,
+			Reason: ReasonExternal, Severity: cephv1.Blocked, For: time.Minute,
 			Message: "Secret " + identity.Secret + " describes an external cluster, which the operator does not manage",
-			Hint:    "set spec.external.enable in the CephCluster, or restore the Secret if an import has overwritten it",
+			Remedy:  advice.Do("set spec.external.enable in the CephCluster, or restore the Secret if an import has overwritten it"),
 		})
 	}
 
@@ -197,7 +196,7 @@ type parsedImport struct {
 func parseImport(in Import, cl *cephv1.CephCluster, credentials map[string][]byte) (parsedImport, *kit.Wait) {
 	// The wait is short, because imported objects trigger no watch until the operator has labeled them.
 	problem := func(reason, format string, args ...any) *kit.Wait {
-		return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Hint: importHint, Blocked: true, For: time.Second}
+		return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Remedy: importRemedy, Severity: cephv1.Blocked, For: time.Second}
 	}
 
 	secret := in.Secret
@@ -247,17 +246,17 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 		return nil
 	}
 
-	wait := &kit.Wait{Reason: ReasonImportInvalid, Hint: importHint, Blocked: true, For: ProviderRetry}
+	wait := &kit.Wait{Reason: ReasonImportInvalid, Remedy: importRemedy, Severity: cephv1.Blocked, For: ProviderRetry}
 	unreachable, isUnreachable := errors.AsType[*ceph.UnreachableError](err)
 	switch {
 	case ceph.Errno(err) == syscall.EACCES:
 		wait.Reason = ReasonPermissions
 		wait.Message = c.Identity.User + " lacks a capability: " + err.Error()
-		wait.Hint = string(advice.Format("ask the provider's administrator to export again, or to check `ceph auth get %s`", c.Identity.User))
+		wait.Remedy = advice.Do("ask the provider's administrator to export again, or to check the capabilities of %s", c.Identity.User)
 	case !isUnreachable:
 		wait.Reason = kit.ReasonFailed
 		wait.Message = err.Error()
-		wait.Hint = ""
+		wait.Remedy = nil
 	case errors.Is(unreachable.Err, conn.ErrKeyRejected):
 		secret := identity.Secret
 		if identity.NeedsCredentials(c.Import.Secret.Data) {
@@ -273,15 +272,15 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 		if c.importDiffers() {
 			wait.Message += "; nor do those that answered last: " + c.List.Pairs()
 		}
-		wait.Hint = "let the operator's pod reach these addresses, or ask the provider's administrator whether the mons have a quorum; " +
-			"if all have moved, import again"
+		wait.Remedy = advice.Do("let the operator's pod reach these addresses, or ask the provider's administrator whether the mons have a quorum").
+			Then("if all have moved, import again")
 	}
 	return wait
 }
 
 // ProviderChangeBlocker returns why no resource may change the external cluster, or nil.
 func (c Cluster) ProviderChangeBlocker() *kit.Wait {
-	wait := &kit.Wait{Message: "CephCluster " + c.Object.Name, Blocked: true, For: time.Minute}
+	wait := &kit.Wait{Message: "CephCluster " + c.Object.Name, Severity: cephv1.Blocked, For: time.Minute}
 	starting := c.StartupWait()
 
 	// The order matters: the identity and the accepted Ceph version can be read only once the startup is over.
@@ -293,12 +292,12 @@ func (c Cluster) ProviderChangeBlocker() *kit.Wait {
 		return starting
 	case c.Identity.User != identity.AdminUser:
 		wait.Reason = ReasonPermissions
-		wait.Hint = "ask the provider's administrator to create this, and delete the resource; to change the provider from here, see " +
-			names.DocsURL + "guides/external-cluster.md#other-resources"
+		wait.Remedy = advice.Do("ask the provider's administrator to create this, and delete the resource").
+			Then("or let the operator change the provider").Guide("guides/external-cluster.md#other-resources")
 		wait.Message += " is external and connects as " + c.Identity.User + ", which may not change it"
 	case c.Object.Status.CephVersion.Image == "":
 		wait.Reason = ReasonExternal
-		wait.Hint = "see its spec.cephVersion.image and its condition CephImageAccepted"
+		wait.Remedy = advice.Do("see its spec.cephVersion.image and its condition CephImageAccepted")
 		wait.Message += " is external and has no accepted Ceph image"
 	default:
 		return nil

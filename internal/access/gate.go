@@ -9,6 +9,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
@@ -97,7 +98,7 @@ func AwaitBootstrap(obj kit.Object) *kit.Plan {
 
 // unmanaged returns why the operator does not manage a cluster, or nil.
 func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
-	wait := &kit.Wait{Reason: ReasonDeleting, Message: "CephCluster " + cl.Name, Blocked: true, For: time.Minute}
+	wait := &kit.Wait{Reason: ReasonDeleting, Message: "CephCluster " + cl.Name, Severity: cephv1.Blocked, For: time.Minute}
 	switch {
 	case cl.Spec.External.Enable:
 		wait.Reason = ReasonExternal
@@ -106,7 +107,7 @@ func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
 		wait.Message += " is being deleted"
 	case cl.Spec.CleanupPolicy.HasDataDirCleanPolicy():
 		wait.Message += " is paused because spec.cleanupPolicy.confirmation is set"
-		wait.Hint = "remove that field, unless the cluster is to be destroyed"
+		wait.Remedy = advice.Do("remove that field, unless the cluster is to be destroyed")
 	default:
 		return nil
 	}
@@ -120,8 +121,17 @@ func UnderRepair(cl *cephv1.CephCluster) *kit.Wait {
 	if command == "" {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonMonRepair, Message: "paused while the mons are being repaired", Blocked: true, For: 15 * time.Second,
-		Hint: "if the repair was interrupted, run kubectl castellan -n " + cl.Namespace + " " + command}
+
+	remedy := advice.Do("if the repair was interrupted, run it again").Plugin(cl.Namespace, "%s", advice.List(strings.Fields(command), " "))
+	if command == downtime.RestoreCommand {
+		// Only the user knows where the backup is.
+		remedy = advice.Do("if the restore was interrupted, run it again with the same backup file")
+	}
+	return &kit.Wait{
+		Reason: ReasonMonRepair, Severity: cephv1.Blocked, For: 15 * time.Second,
+		Message: "paused while the mons are being repaired",
+		Remedy:  remedy,
+	}
 }
 
 // RestoringVolumes returns a wait while a restore is giving the old volumes and buckets back to their claims, or nil.
@@ -130,9 +140,9 @@ func (c Cluster) RestoringVolumes() *kit.Wait {
 	if !c.Restore.Volumes {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonRestoring, Blocked: true, For: 5 * time.Second,
+	return &kit.Wait{Reason: ReasonRestoring, Severity: cephv1.Blocked, For: 5 * time.Second,
 		Message: "no volume is mounted, and no volume or bucket is created, until the restore has given the old ones back to their claims",
-		Hint:    "unless it is running, run kubectl castellan -n " + c.Pods.Namespace + " " + downtime.RestoreFromDisksCommand}
+		Remedy:  advice.Do("unless the restore is running, continue it").Plugin(c.Pods.Namespace, downtime.RestoreFromDisksCommand)}
 }
 
 // LockedOut returns the wait for a request that failed because the mons reject the operator's key, or
@@ -142,16 +152,16 @@ func (c Cluster) LockedOut(err error) *kit.Wait {
 	if !ok || !errors.Is(unreachable.Err, conn.ErrKeyRejected) || c.External() {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonLockedOut, Blocked: true, For: 5 * time.Second, Message: fmt.Sprintf(
-		"the mons reject the key of %s in Secret %s; if it was restored from before a key rotation, run kubectl castellan -n %s mons recover-keys",
-		c.Identity.User, identity.Secret, c.Pods.Namespace)}
+	return &kit.Wait{Reason: ReasonLockedOut, Severity: cephv1.Blocked, For: 5 * time.Second,
+		Message: fmt.Sprintf("the mons reject the key of %s in Secret %s", c.Identity.User, identity.Secret),
+		Remedy:  advice.Do("if it was restored from before a key rotation, recover the keys").Plugin(c.Pods.Namespace, "mons recover-keys")}
 }
 
 // Blocked returns why nothing can be created in the cluster, or nil. It does not query Ceph.
 func (c Cluster) Blocked() *kit.Wait {
 	if c.Object == nil {
-		return &kit.Wait{Reason: ReasonNoCluster, Message: "there is no CephCluster in namespace " + c.Pods.Namespace, Blocked: true, For: time.Minute,
-			Hint: "create this object in the namespace of the CephCluster"}
+		return &kit.Wait{Reason: ReasonNoCluster, Message: "there is no CephCluster in namespace " + c.Pods.Namespace, For: time.Minute,
+			Severity: cephv1.Blocked, Remedy: advice.Do("create this object in the namespace of the CephCluster")}
 	}
 	if c.External() {
 		return c.ProviderChangeBlocker()
@@ -200,11 +210,10 @@ func (n NoHealthCodes) Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait
 		return nil, nil
 	}
 	return &kit.Wait{
-		Reason:  ReasonUnhealthy,
-		Message: "Ceph reports " + kit.Few(raised),
-		Hint:    "run kubectl castellan why cluster",
-		Blocked: true,
-		For:     10 * time.Second,
+		Reason:   ReasonUnhealthy,
+		Message:  "Ceph reports " + kit.Few(raised),
+		Severity: cephv1.Blocked,
+		For:      10 * time.Second,
 	}, nil
 }
 

@@ -149,11 +149,7 @@ func (s *State) refusal(ctx context.Context, request Request) (*kit.Wait, error)
 
 // Unanswered returns the refusal for a failed read or Ask.
 func Unanswered(daemons string, err error) *kit.Wait {
-	wait := &kit.Wait{Reason: ReasonCheckFailed, Message: fmt.Sprintf("cannot check whether %s may stop: %v", daemons, err), For: Poll}
-	if ceph.Unreachable(err) {
-		wait.Hint = "if this lasts, run kubectl castellan health to check the mons and the active mgr"
-	}
-	return wait
+	return &kit.Wait{Reason: ReasonCheckFailed, Message: fmt.Sprintf("cannot check whether %s may stop: %v", daemons, err), For: Poll}
 }
 
 const deploymentPrefix = "rook-ceph-"

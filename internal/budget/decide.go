@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
@@ -137,9 +139,9 @@ func noStopElsewhere(q question) *kit.Wait {
 
 	first := stopping[0]
 	if first.stopPending {
-		return &kit.Wait{Reason: ReasonHeld, Object: first.name, Message: first.holder + " is about to stop " + first.name}
+		return &kit.Wait{Reason: ReasonHeld, Subject: first.name, Message: first.holder + " is about to stop " + first.name}
 	}
-	return &kit.Wait{Reason: ReasonHeld, Object: first.name, Message: "Ceph still counts on " + describe(stopping) + ", whose pod is not ready"}
+	return &kit.Wait{Reason: ReasonHeld, Subject: first.name, Message: "Ceph still counts on " + describe(stopping) + ", whose pod is not ready"}
 }
 
 // noEvictionElsewhere refuses while Kubernetes could evict a daemon of another failure domain, or may just have done so.
@@ -148,7 +150,7 @@ func noEvictionElsewhere(q question) *kit.Wait {
 		return nil
 	}
 
-	wait := &kit.Wait{Reason: ReasonHeld, Object: "PodDisruptionBudget " + q.pdb.Name}
+	wait := &kit.Wait{Reason: ReasonHeld, Subject: "PodDisruptionBudget " + q.pdb.Name}
 	exempt := where(q.elsewhere, func(d daemon) bool {
 		// An OSD that is exempt only because its node has the offer (turns.go) does not keep the PDB from being opened, which is
 		// what a request without daemons asks. Opening the PDB ends that exemption in the same write.
@@ -158,13 +160,13 @@ func noEvictionElsewhere(q question) *kit.Wait {
 
 	switch {
 	case foreignEdit(q.pdb) != "":
-		wait.Message = wait.Object + " has " + foreignEdit(q.pdb) + ", so the operator cannot hold back evictions"
-		wait.Hint = "remove it"
-		wait.Blocked = true
+		wait.Message = wait.Subject + " has " + foreignEdit(q.pdb) + ", so the operator cannot hold back evictions"
+		wait.Remedy = advice.Do("remove it")
+		wait.Severity = cephv1.Blocked
 	case len(exempt) > 0:
-		wait.Message = wait.Object + " allows the eviction of " + describe(exempt)
+		wait.Message = wait.Subject + " allows the eviction of " + describe(exempt)
 	case q.evictionInFlight && !q.eviction:
-		wait.Message = wait.Object + " has just changed, or allowed an eviction"
+		wait.Message = wait.Subject + " has just changed, or allowed an eviction"
 	default:
 		return nil
 	}
@@ -178,7 +180,10 @@ func keysOpenVolumes(q question) *kit.Wait {
 	if len(inDoubt) == 0 || q.Permanent {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonKey, Object: inDoubt[0].name, Blocked: true, Message: describe(inDoubt) + " could not start again: " + osdkey.Unavailable}
+	return &kit.Wait{
+		Reason: ReasonKey, Subject: inDoubt[0].name, Severity: cephv1.Blocked,
+		Message: describe(inDoubt) + " could not start again: " + osdkey.Unavailable,
+	}
 }
 
 // noDrainElsewhere refuses while a drain keeps OSDs of another failure domain down. It makes an exception only if the PGs
@@ -192,9 +197,13 @@ func noDrainElsewhere(q question) *kit.Wait {
 
 	node := drained[0].cordonedNode
 	return &kit.Wait{
-		Reason: ReasonHeld, Object: "Node " + node, Message: fmt.Sprintf("the drain of node %s has stopped %s", node, kit.Few(namesOf(drained))),
-		Hint: "uncordon " + node + " when its maintenance is over",
+		Reason: ReasonHeld, Subject: "node/" + node, Message: fmt.Sprintf("the drain of node %s has stopped %s", node, kit.Few(namesOf(drained))),
+		Remedy: uncordon(node),
 	}
+}
+
+func uncordon(node string) advice.Remedy {
+	return advice.Do("uncordon %s when its maintenance is over", node).Command("kubectl uncordon %s", node)
 }
 
 // bothZonesServe refuses in degraded stretch mode. Ceph then lowers min_size to 1, so ok-to-stop would agree.
@@ -261,12 +270,9 @@ func redundancyRestored(q question) *kit.Wait {
 		return q.neverClean(ReasonOSD, short)
 	}
 
-	// A recovery ends by itself, so only PGs that cannot recover get a hint.
-	switch {
-	case q.anyPGState(func(p pg.PG) bool { return p.Has("backfill_toofull") || p.Has("recovery_toofull") }):
-		wait.Hint = "add OSDs or delete data: the recovery has stopped because an OSD is too full"
-	case q.anyPGState(atRest):
-		wait.Hint = "if this lasts, add OSDs until every pool has enough failure domains"
+	// A recovery ends by itself, so only PGs that cannot recover get a remedy.
+	if q.anyPGState(func(p pg.PG) bool { return p.Has("backfill_toofull") || p.Has("recovery_toofull") }) {
+		wait.Remedy = advice.Do("add OSDs or delete data: the recovery has stopped because an OSD is too full")
 	}
 	return wait
 }
@@ -280,7 +286,7 @@ func (q question) anyPGState(match func(pg.PG) bool) bool {
 // down must not be empty.
 func (q question) awaitOSDs(wait *kit.Wait, down []daemon) *kit.Wait {
 	first := down[0]
-	wait.Object = first.name
+	wait.Subject = first.name
 	wait.Message += " while Ceph has " + describe(down) + " down"
 
 	// Without a spare failure domain, marking the OSDs out recovers nothing, and only their return ends the wait.
@@ -288,22 +294,20 @@ func (q question) awaitOSDs(wait *kit.Wait, down []daemon) *kit.Wait {
 		wait.Message += fmt.Sprintf(", and no other %s can take the copies of pool %q", short[0].domainType, short[0].pool.Name)
 	}
 
-	plugin := "kubectl castellan -n " + q.budget.Cluster.Namespace
-	wait.Hint = fmt.Sprintf("if %s does not start, run %s why %[1]s", first.name, plugin)
-
 	// Normally Ceph marks a down OSD out after a while and restores its copies, which ends the wait. The cases name what
 	// keeps the OSD down or in. The first that applies is reported.
+	namespace := q.budget.Cluster.Namespace
 	switch node := first.maintainedNode; {
 	case first.cordonedNode != "":
-		wait.Hint = "uncordon " + first.cordonedNode + " when its maintenance is over"
+		wait.Remedy = uncordon(first.cordonedNode)
 	case first.out:
 		// The OSD is out already, so neither a maintenance nor noout delays the recovery.
 	case node != "":
 		wait.Message += "; node " + node + " is in maintenance, so Ceph waits for " + first.name
-		wait.Hint = fmt.Sprintf("when the maintenance is over, run %s node maintenance stop %s; %s", plugin, node, wait.Hint)
+		wait.Remedy = advice.Do("when the maintenance is over, end it").Plugin(namespace, "node maintenance stop %s", node)
 	case slices.Contains(q.osdMap.FlagsSet, "noout"):
 		wait.Message += "; the flag noout is set, so Ceph waits for " + first.name
-		wait.Hint = fmt.Sprintf("if the flag is no longer needed, run %s ceph osd unset noout; %s", plugin, wait.Hint)
+		wait.Remedy = advice.Do("if the flag is no longer needed, clear it").Plugin(namespace, "ceph osd unset noout")
 	}
 	return wait
 }
@@ -327,8 +331,8 @@ func statisticsCurrent(q question) *kit.Wait {
 		return nil
 	}
 	return &kit.Wait{
-		Reason: ReasonOSD, Object: unreported[0].name,
-		Hint:    "if this lasts, restart the active mgr: kubectl castellan -n " + q.budget.Cluster.Namespace + " ceph mgr fail",
+		Reason: ReasonOSD, Subject: unreported[0].name,
+		Remedy:  advice.Do("restart the active mgr").Plugin(q.budget.Cluster.Namespace, "ceph mgr fail"),
 		Message: "Ceph's PG statistics are older than the last start or stop of " + describe(unreported),
 	}
 }
@@ -355,9 +359,9 @@ func pgsStayActive(q question) *kit.Wait {
 	}
 	pools := q.describePools(inactive)
 	return &kit.Wait{
-		Reason: ReasonOSD, Blocked: true,
+		Reason: ReasonOSD, Severity: cephv1.Blocked,
 		Message: "PGs of " + pools + " would be inactive, because its min_size equals its size",
-		Hint:    "give " + pools + " more copies than its min_size, with replicated.size or parameters.min_size",
+		Remedy:  advice.Do("give that pool more copies than its min_size, with replicated.size or parameters.min_size"),
 	}
 }
 
@@ -369,8 +373,10 @@ func (q question) wouldBeInactive(pgIDs []string) *kit.Wait {
 	// A drain stops all OSDs of a node together. If Ceph refuses that although every PG is clean, no recovery will change it.
 	nodeHasSeveralCopies := q.eviction && len(q.asked) > 1 && q.pgs.AllClean()
 	if nodeHasSeveralCopies || len(domainsOf(q.asked)) > 1 {
-		wait.Hint = "if " + pools + " keeps several copies on one node, give it a larger failureDomain"
-		wait.Blocked = nodeHasSeveralCopies
+		wait.Remedy = advice.Do("if that pool keeps several copies on one node, give it a larger failureDomain")
+	}
+	if nodeHasSeveralCopies {
+		wait.Severity = cephv1.Blocked
 	}
 	return wait
 }
@@ -426,7 +432,7 @@ func otherMonsInQuorum(q question) *kit.Wait {
 	if len(out) == 0 || q.Permanent {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonMon, Object: out[0].name, Message: describe(out) + " is not in quorum"}
+	return &kit.Wait{Reason: ReasonMon, Subject: out[0].name, Message: describe(out) + " is not in quorum"}
 }
 
 // majorityRemains refuses a stop that would break the quorum. A mon that is removed also shrinks the monmap, and with it the
@@ -452,7 +458,7 @@ func anotherMgrRuns(q question) *kit.Wait {
 	if len(q.elsewhere) == 0 || slices.ContainsFunc(q.elsewhere, isUp) {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonMgr, Object: q.elsewhere[0].name, Message: describe(q.elsewhere) + " is not running"}
+	return &kit.Wait{Reason: ReasonMgr, Subject: q.elsewhere[0].name, Message: describe(q.elsewhere) + " is not running"}
 }
 
 // anotherPathRemains refuses to stop the last AVAILABLE gateways. A group with no other gateway has to accept the outage.
@@ -467,7 +473,7 @@ func anotherPathRemains(q question) *kit.Wait {
 func LastPath(prefix string) *kit.Wait {
 	return &kit.Wait{
 		Reason: ReasonLastPath, Message: prefix + "no other gateway is AVAILABLE, so I/O would stop",
-		Hint: "repair the other gateways, and give each a listener", Blocked: true, For: 5 * time.Second,
+		Remedy: advice.Do("repair the other gateways, and give each a listener"), Severity: cephv1.Blocked, For: 5 * time.Second,
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
@@ -123,11 +125,11 @@ func (b Budget) KeyRefusal(ctx context.Context) *kit.Wait {
 		return KeysLost(inDoubt)
 	}
 	return &kit.Wait{
-		Reason:  ReasonKey,
-		Message: "cannot check that the encrypted OSDs could start again: " + err.Error(),
-		Hint:    "keep the OSDs and their nodes running, and bring the mons back first",
-		Blocked: true,
-		For:     keyPoll,
+		Reason:   ReasonKey,
+		Message:  "cannot check that the encrypted OSDs could start again: " + err.Error(),
+		Remedy:   advice.Do("keep the OSDs and their nodes running, and bring the mons back first"),
+		Severity: cephv1.Blocked,
+		For:      keyPoll,
 	}
 }
 
@@ -137,11 +139,11 @@ func KeysLost(inDoubt []string) *kit.Wait {
 		return nil
 	}
 	return &kit.Wait{
-		Reason:  ReasonKey,
-		Message: "the data of " + kit.Few(inDoubt) + " is readable only while they run, and would be lost unless their encryption keys come back",
-		Hint:    "keep these OSDs and their nodes running, and first follow the remedy in status.components.encryption",
-		Blocked: true,
-		For:     keyPoll,
+		Reason:   ReasonKey,
+		Message:  "the data of " + kit.Few(inDoubt) + " is readable only while they run, and would be lost unless their encryption keys come back",
+		Remedy:   advice.Do("keep these OSDs and their nodes running, and bring the keys back first"),
+		Severity: cephv1.Blocked,
+		For:      keyPoll,
 	}
 }
 

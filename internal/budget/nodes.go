@@ -84,12 +84,12 @@ func sortByLikelyDrain(cordoned []*corev1.Node, podsOf map[string][]*corev1.Pod)
 // or "". An OSD whose pod fails on another node is not waiting for a drain.
 func cordonOfPortable(deployment *appsv1.Deployment, pods []*corev1.Pod, cordoned []*corev1.Node) string {
 	// The OSD may have been evicted if it should run and does not, and nothing else explains that.
-	evicted := !kube.RolledOut(deployment) && diagnose.Deployment(deployment, nil) == "" && ptr.Deref(deployment.Spec.Replicas, 1) > 0
+	evicted := !kube.RolledOut(deployment) && diagnose.Deployment(deployment, nil) == nil && ptr.Deref(deployment.Spec.Replicas, 1) > 0
 	for _, pod := range pods {
 		if slices.ContainsFunc(cordoned, func(n *corev1.Node) bool { return n.Name == pod.Spec.NodeName }) {
 			return pod.Spec.NodeName
 		}
-		failsOnOtherNode := pod.Spec.NodeName != "" && diagnose.Pod(pod) != ""
+		failsOnOtherNode := pod.Spec.NodeName != "" && diagnose.Pod(pod) != nil
 		if failsOnOtherNode {
 			evicted = false
 		}

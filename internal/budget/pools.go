@@ -8,6 +8,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -149,30 +151,36 @@ func (q question) blockingShortages() []shortage {
 func (q question) neverClean(reason string, list []shortage) *kit.Wait {
 	// Pools usually share their size and rule, so the first one stands for all that are like it.
 	first := list[0]
-	var pools []string
+	var pools, quoted []string
 	resizable := first.domains >= 3 // size 2 is never advised, because Ceph then accepts writes to a single copy
 	for _, short := range list {
 		if short.pool.Size == first.pool.Size && short.domains == first.domains && short.domainType == first.domainType {
-			pools = append(pools, strconv.Quote(short.pool.Name))
+			pools = append(pools, short.pool.Name)
+			quoted = append(quoted, strconv.Quote(short.pool.Name))
 			resizable = resizable && short.pool.Type != erasureCoded
 		}
 	}
 
-	hint := "add OSDs in another " + first.domainType
+	remedy := advice.Do("add OSDs in another %s", first.domainType)
 	if first.domainType == "osd" {
-		hint = "add OSDs"
+		remedy = advice.Do("add OSDs")
 	}
 	if resizable {
-		hint += fmt.Sprintf(", or set replicated.size of pool %s to %d", kit.Few(pools), first.domains)
+		remedy = remedy.Then("or set replicated.size of pool %s to %d", advice.List(pools, ", "), first.domains)
 	}
-	return &kit.Wait{
-		Reason: reason, Hint: hint,
+
+	wait := &kit.Wait{
+		Reason: reason, Remedy: remedy,
 		Message: fmt.Sprintf("pool %s needs %d failure domains of type %s and has %d, so its PGs never become clean and waiting does not help",
-			kit.Few(pools), first.pool.Size, first.domainType, first.domains),
-		// A request without daemons only plans the PDB, so no stop is blocked yet. A new cluster, whose OSDs appear one by one,
-		// has such a shortage for a while, and must not be reported as blocked.
-		Blocked: len(q.Daemons) > 0,
+			kit.Few(quoted), first.pool.Size, first.domainType, first.domains),
 	}
+
+	// A request without daemons only plans the PDB, so no stop is blocked yet. A new cluster, whose OSDs appear one by one,
+	// has such a shortage for a while, and must not be reported as blocked.
+	if len(q.Daemons) > 0 {
+		wait.Severity = cephv1.Blocked
+	}
+	return wait
 }
 
 // erasureCoded is the Type of an erasure-coded pool in the OSD map.

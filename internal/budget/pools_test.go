@@ -28,14 +28,14 @@ func TestRemedyForPoolsThatNeverGetClean(t *testing.T) {
 	erasure := shortage{pool: cephosd.Pool{Name: "b", Size: 4}, domains: 3, domainType: "host"}
 	erasure.pool.Type = erasureCoded
 
-	const onlyFirst = `add OSDs in another host, or set replicated.size of pool "a" to 3`
+	const onlyFirst = `add OSDs in another host; or set replicated.size of pool a to 3`
 	for name, c := range map[string]struct {
 		list []shortage
 		want string
 	}{
 		"two alike": {
 			list: []shortage{first, {pool: cephosd.Pool{Name: "b", Size: 4}, domains: 3, domainType: "host"}},
-			want: `add OSDs in another host, or set replicated.size of pool "a", "b" to 3`,
+			want: `add OSDs in another host; or set replicated.size of pool a, b to 3`,
 		},
 		"another size": {
 			list: []shortage{first, {pool: cephosd.Pool{Name: "b", Size: 5}, domains: 3, domainType: "host"}},
@@ -58,29 +58,28 @@ func TestRemedyForPoolsThatNeverGetClean(t *testing.T) {
 			want: "add OSDs",
 		},
 	} {
-		if got := (question{}).neverClean(ReasonOSD, c.list).Hint; got != c.want {
+		if got := (question{}).neverClean(ReasonOSD, c.list).Hint(); got != c.want {
 			t.Errorf("%s: the remedy is %q, want %q", name, got, c.want)
 		}
 	}
 }
 
 func TestRemedyForAnOSDThatIsDown(t *testing.T) {
-	const why = "if osd.0 does not start, run kubectl castellan -n ns why osd.0"
 	for name, c := range map[string]struct {
 		osd  daemon
 		want string
 	}{
 		"cordoned": {
 			osd:  daemon{cordonedNode: "n0", maintainedNode: "n0"},
-			want: "uncordon n0 when its maintenance is over",
+			want: "uncordon n0 when its maintenance is over: kubectl uncordon n0",
 		},
 		"in maintenance": {
 			osd:  daemon{maintainedNode: "n0"},
-			want: "when the maintenance is over, run kubectl castellan -n ns node maintenance stop n0; " + why,
+			want: "when the maintenance is over, end it: kubectl castellan -n ns node maintenance stop n0",
 		},
 		"out already": {
 			osd:  daemon{maintainedNode: "n0", out: true},
-			want: why,
+			want: "", // Ceph restores its copies by itself
 		},
 	} {
 		cluster := &cephv1.CephCluster{}
@@ -88,7 +87,7 @@ func TestRemedyForAnOSDThatIsDown(t *testing.T) {
 		c.osd.name = "osd.0"
 
 		q := question{State: &State{budget: Budget{Cluster: cluster}}}
-		if got := q.awaitOSDs(&kit.Wait{}, []daemon{c.osd}).Hint; got != c.want {
+		if got := q.awaitOSDs(&kit.Wait{}, []daemon{c.osd}).Hint(); got != c.want {
 			t.Errorf("%s: the remedy is %q, want %q", name, got, c.want)
 		}
 	}

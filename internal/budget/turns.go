@@ -8,6 +8,7 @@ import (
 
 	policyv1 "k8s.io/api/policy/v1"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -140,9 +141,9 @@ func (s *State) drainsGoFirst(ctx context.Context) *kit.Wait {
 		return nil
 	}
 	return &kit.Wait{
-		Reason: ReasonHeld, Object: "Node " + nodes[0], For: Poll,
+		Reason: ReasonHeld, Subject: "node/" + nodes[0], For: Poll,
 		Message: "waiting a minute for the drain of cordoned node " + kit.Few(nodes),
-		Hint:    "uncordon a node that nobody drains",
+		Remedy:  advice.Do("uncordon a node that nobody drains"),
 	}
 }
 

@@ -77,8 +77,8 @@ type Deps struct {
 	PVCs           retention.PVCs
 	// TaintsNodes says that the operator may patch Nodes.
 	TaintsNodes bool
-	// MemoryWarning, if set, returns a warning that the operator's memory limit is too low, or "".
-	MemoryWarning func() string
+	// MemoryWarning, if set, returns a warning that the operator's memory limit is too low, or nil.
+	MemoryWarning func() *cephv1.Problem
 }
 
 // Ceph returns the controllers of the ceph.rook.io kinds. A new controller needs only a line in this list.

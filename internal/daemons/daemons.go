@@ -26,6 +26,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
@@ -392,12 +393,12 @@ func (s State) PlanRemoval(ids []string) (plan kit.Plan) {
 // Outdated reports whether a daemon still has to be restarted.
 func (s State) Outdated(id string) bool { return s.Rollout.Outdated(s.set.Prefix + id) }
 
-// Problem returns why a daemon's pod does not run, or "" if it runs or is starting.
-func (s State) Problem(id string) string {
+// Problem returns why a daemon's pod does not run, or nil if it runs or is starting.
+func (s State) Problem(id string) *cephv1.Problem {
 	if d := s.Deployments[id]; d != nil {
 		return diagnose.Deployment(d, s.Pods[id])
 	}
-	return ""
+	return nil
 }
 
 // stillRunning names what still runs of a removed daemon, or returns "".
@@ -416,24 +417,24 @@ func (s State) stillRunning(id string) string {
 
 // notReady returns the wait for the daemons that are missing or not rolled out, or nil. A known cause makes it blocked.
 func (s State) notReady() *kit.Wait {
-	wait := &kit.Wait{Reason: ReasonNotReady}
-	var problems []string
+	var plan kit.Plan
 	for _, id := range s.IDs {
-		if deployment := s.Deployments[id]; deployment == nil {
-			problems = append(problems, fmt.Sprintf("creating %s daemon %s", s.set.Type, id))
-		} else if !kube.RolledOut(deployment) {
-			cause := s.Problem(id)
-			problems = append(problems, cmp.Or(cause, "Deployment "+deployment.Name+" is not ready"))
-			wait.Blocked = wait.Blocked || cause != ""
+		deployment := s.Deployments[id]
+		if deployment == nil {
+			plan.Await(&kit.Wait{Reason: ReasonNotReady, Message: fmt.Sprintf("creating %s daemon %s", s.set.Type, id)})
+			continue
 		}
-	}
+		if kube.RolledOut(deployment) {
+			continue
+		}
 
-	wait.Message = kit.FewOf(problems, "; ")
-	wait.Hint = cephv1.HintOf(wait.Message)
-	if wait.Message == "" {
-		return nil
+		wait := &kit.Wait{Reason: ReasonNotReady, Message: "Deployment " + deployment.Name + " is not ready"}
+		if cause := s.Problem(id); cause != nil {
+			wait = &kit.Wait{Reason: ReasonNotReady, Severity: cephv1.Blocked, Message: cause.Message, Remedy: cause.Remedy}
+		}
+		plan.Await(wait)
 	}
-	return wait
+	return plan.Wait
 }
 
 // planRemoval plans the next step of a removal, in the order that the package comment gives.
@@ -445,8 +446,9 @@ func (s State) planRemoval(id string) kit.Plan {
 
 	switch {
 	case deployment != nil && kube.Skipped(deployment):
-		plan.Wait.Hint = "remove the label " + names.DoNotReconcileLabel + " from Deployment " + deployment.Name
-		plan.Wait.Blocked = true
+		plan.Wait.Remedy = advice.Do("remove the label %s from Deployment %s", names.DoNotReconcileLabel, deployment.Name).
+			Kubectl(deployment.Namespace, "label deployment %s %s-", deployment.Name, names.DoNotReconcileLabel)
+		plan.Wait.Severity = cephv1.Blocked
 		plan.Wait.For = 0
 
 	case deployment != nil:

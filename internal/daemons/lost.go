@@ -10,7 +10,9 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
@@ -98,21 +100,21 @@ func exclusivePVC(ctx context.Context, live client.Reader, cached *corev1.Pod) (
 	return "", nil
 }
 
-// Hint tells the user how to make sure that the first pod on an unreachable node has stopped. It is for a caller that cannot
-// go on before that. It returns "" if no pod is on such a node.
-func (lost LostPods) Hint() string {
+// Remedy tells the user how to make sure that the first pod on an unreachable node has stopped. It is for a caller that cannot
+// go on before that. It returns nil if no pod is on such a node.
+func (lost LostPods) Remedy() advice.Remedy {
 	for _, entry := range lost {
 		if entry.node != nil {
-			return "node " + entry.node.Name + " is unreachable: " + diagnose.ReleaseVolumes(entry.node.Name)
+			return diagnose.ReleaseVolumes(entry.node.Name)
 		}
 	}
-	return ""
+	return nil
 }
 
 // PlanInBackground is Plan for pods whose successors run meanwhile: a pod that is not due yet is no reason to wait.
 func (lost LostPods) PlanInBackground() kit.Plan {
 	plan := lost.Plan()
-	if plan.Wait != nil && !plan.Wait.Blocked {
+	if plan.Wait != nil && !plan.Wait.NeedsPerson() {
 		plan.Next = plan.Wait.For
 		plan.Wait = nil
 	}
@@ -125,7 +127,7 @@ func (lost LostPods) Plan() (plan kit.Plan) {
 		if entry.pvc != "" {
 			plan.Await(&kit.Wait{
 				Reason: ReasonNodeLost, Message: "pod " + entry.pod.Name + " keeps PVC " + entry.pvc + " on unreachable node " + entry.node.Name,
-				Hint: diagnose.ReleaseVolumes(entry.node.Name), Blocked: true, For: time.Minute,
+				Remedy: diagnose.ReleaseVolumes(entry.node.Name), Severity: cephv1.Blocked, For: time.Minute,
 			})
 			continue
 		}

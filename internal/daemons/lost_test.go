@@ -120,7 +120,7 @@ func TestPodWithAnExclusiveVolumeStays(t *testing.T) {
 		lost, err := ObserveLostPods(ctx, access.Reader{Cache: store.Client(), Live: store.Client()}, []corev1.Pod{pod}, 0)
 		check(t, err)
 		plan := lost.PlanInBackground()
-		hasTaintHint := plan.Wait != nil && strings.Contains(plan.Wait.Hint, "kubectl taint node n1 ")
+		hasTaintHint := plan.Wait != nil && strings.Contains(plan.Wait.Hint(), "kubectl taint node n1 ")
 		if deleted := len(plan.Do) > 0; deleted == stays || hasTaintHint != stays {
 			t.Errorf("%s: deleted: %t, wait: %+v; want it to stay with a hint: %t", mode, deleted, plan.Wait, stays)
 		}

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -25,49 +26,42 @@ func (k blockedKeeper) Observe(context.Context, *Keep) (map[string]int, error) {
 
 func (blockedKeeper) Teardown(*Keep, map[string]int) kit.Plan {
 	var rooms kit.Blockers
-	rooms.Add("room", "1", "2", "3", "4", "5", "6", "7")
-	return kit.Plan{Wait: rooms.Wait("delete them, or move out"), Create: []kit.Object{emptyConfigMap("teardown")}}
+	rooms.Add(kit.Blocker{Kind: "room", Names: []string{"1", "2", "3", "4", "5", "6", "7"}, Empty: true})
+	return kit.Plan{Wait: rooms.Wait(advice.Do("delete them, or move out")), Create: []kit.Object{emptyConfigMap("teardown")}}
 }
 
 func emptyConfigMap(name string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{Namespace: "ns", Name: name}
 }
 
+// Each blocker has its own remedy, which keeps the data first unless the blocker has none.
 func TestBlockersAdviseToKeepDataFirst(t *testing.T) {
-	const copyOut = "copy out their data, which would be lost here and in any replica, and then "
-	const retain = "copy out their data, which would be lost here and in any replica, or set the reclaim policy Retain, and then "
-	const detach = "delete them only after you detach, or the other site loses their data too"
-	shared := kit.Blockers{"ObjectBucketClaim shop/bucket"}.WaitToLeave("detach")
-	wait := func(kind, hint string) *kit.Wait {
-		var blockers kit.Blockers
-		blockers.Add(kind, "shop/bucket")
-		return blockers.Wait(hint)
-	}
-
-	pool := wait("CephBlockPool", "delete them")
-	pvc := wait("PVC", "delete them")
+	const copyOut = "first copy out their data, which would be lost here and in any replica; "
+	const retain = "first copy out their data, which would be lost here and in any replica, or set the reclaim policy Retain; "
+	one := []string{"shop/a"}
+	pool := kit.Blocker{Kind: "CephBlockPool", Names: one, Empty: true}
+	pvc := kit.Blocker{Kind: "PVC", Names: one, Keep: kit.CopyOutOrRetain}
+	forced := kit.Blocker{Kind: "bucket", Names: one, Remedy: advice.Do("force it")}
+	shared := kit.Blocker{Kind: "ObjectBucketClaim", Names: one, Keep: "detach the other site"}
 
 	for name, c := range map[string]struct {
-		waits []*kit.Wait
-		want  string
+		blockers kit.Blockers
+		want     []string
 	}{
-		"no data":           {waits: []*kit.Wait{pool}, want: "delete them"},
-		"data":              {waits: []*kit.Wait{pvc}, want: retain + "delete them"},
-		"a subvolume":       {waits: []*kit.Wait{wait("subvolume", "delete them")}, want: copyOut + "delete them"},
-		"a longer hint":     {waits: []*kit.Wait{wait("bucket", "delete them, or force it")}, want: copyOut + "delete them, or force it"},
-		"other words":       {waits: []*kit.Wait{wait("PVC", "delete the volumes")}, want: retain + "delete the volumes"},
-		"another hint":      {waits: []*kit.Wait{wait("bucket", "link them")}, want: "link them"},
-		"data comes first":  {waits: []*kit.Wait{pvc, pool}, want: retain + "delete them"},
-		"data comes second": {waits: []*kit.Wait{pool, pvc}, want: retain + "delete them"},
-		"different hints":   {waits: []*kit.Wait{pool, wait("PVC", "retain them")}, want: retain + "delete them; retain them"},
-		"shared data":       {waits: []*kit.Wait{pool, shared}, want: detach},
+		"no data":           {blockers: kit.Blockers{pool}, want: []string{"delete them"}},
+		"data":              {blockers: kit.Blockers{pvc}, want: []string{retain + "delete them"}},
+		"an unknown kind":   {blockers: kit.Blockers{{Kind: "snapshot", Names: one}}, want: []string{copyOut + "delete them"}},
+		"its own remedy":    {blockers: kit.Blockers{forced}, want: []string{copyOut + "force it"}},
+		"data comes first":  {blockers: kit.Blockers{pvc, pool}, want: []string{retain + "delete them", "delete them"}},
+		"data comes second": {blockers: kit.Blockers{pool, pvc}, want: []string{"delete them", retain + "delete them"}},
+		"shared data":       {blockers: kit.Blockers{pool, shared}, want: []string{"delete them", "first detach the other site; delete them"}},
 	} {
-		var plan kit.Plan
-		for _, w := range c.waits {
-			plan.Await(w)
+		var got []string
+		for _, problem := range c.blockers.Wait(kit.DeleteThem).Problems() {
+			got = append(got, problem.Hint())
 		}
-		if plan.Wait.Hint != c.want {
-			t.Errorf("%s: Hint = %q, want %q", name, plan.Wait.Hint, c.want)
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: the remedies are %q, want %q", name, got, c.want)
 		}
 	}
 }
@@ -76,6 +70,7 @@ func TestBlockersAdviseToKeepDataFirst(t *testing.T) {
 // those of Plan run only with PlanWhileBlocked.
 func TestBlockedDeletion(t *testing.T) {
 	const rooms = "room 1, room 2, room 3, room 4, room 5 and 2 more (remedy: delete them, or move out)"
+	const guestAndRooms = "ConfigMap ns/guest (remedy: delete them); also: deletion waits for " + rooms
 
 	for name, c := range map[string]struct {
 		hasDependent, planWhileBlocked bool
@@ -83,8 +78,8 @@ func TestBlockedDeletion(t *testing.T) {
 		wantBlockers                   string
 	}{
 		"only Teardown has blockers": {wantBlockers: rooms},
-		"a dependent and Teardown":   {hasDependent: true, wantBlockers: "ConfigMap ns/guest; " + rooms},
-		"with PlanWhileBlocked":      {hasDependent: true, planWhileBlocked: true, wantBlockers: "ConfigMap ns/guest; " + rooms},
+		"a dependent and Teardown":   {hasDependent: true, wantBlockers: guestAndRooms},
+		"with PlanWhileBlocked":      {hasDependent: true, planWhileBlocked: true, wantBlockers: guestAndRooms},
 		"Observe fails": {hasDependent: true, observeErr: errors.New("timeout"),
 			wantBlockers: "ConfigMap ns/guest (remedy: delete them); also: cannot check for other blockers: timeout"},
 	} {

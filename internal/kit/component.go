@@ -55,30 +55,20 @@ func (p *run) setComponent(status map[string]any, result runResult) (transitione
 
 // outcomeComponent returns the fields of a cephv1.ComponentStatus that describe an outcome, without the empty ones.
 func outcomeComponent(result runResult) map[string]any {
-	if result.outcome == done {
+	problems := result.problems()
+	if len(problems) == 0 {
 		return map[string]any{"state": string(cephv1.ComponentReady)}
 	}
 
-	wait := result.wait
-	text := cephv1.WithHint(wait.Message, wait.Hint)
-	if result.outcome != waiting {
-		// An error is shown like a wait, with the reason and the message that the condition Ready would have.
-		ready, _ := outcomeConditions(result)
-		wait = Wait{Reason: ready.Reason, Blocked: result.outcome == terminal}
-		text = ready.Message
-	}
-
-	// Messages may quote a tenant's text that imitates a remedy. WithHint rewords such text, so that only the field "hint"
-	// holds a remedy.
-	wait.Message, wait.Hint = cephv1.SplitHint(text)
-	wait.Also = cephv1.WithHint(wait.Also, "")
-
+	main := problems[0]
 	state := cephv1.ComponentWaiting
-	if wait.Blocked {
+	if main.NeedsPerson() {
 		state = cephv1.ComponentBlocked
 	}
+
 	fields := map[string]any{"state": string(state)}
-	for name, text := range map[string]string{"reason": wait.Reason, "object": wait.Object, "message": wait.Message, "hint": wait.Hint, "also": wait.Also} {
+	also := Clip(Describe(problems[1:]...), maxNote)
+	for name, text := range map[string]string{"reason": main.Reason, "object": main.Subject, "message": main.Message, "hint": main.Hint(), "also": also} {
 		if text != "" {
 			fields[name] = Clip(text, maxMessage)
 		}

@@ -10,6 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+
+	"github.com/castellan-storage/castellan/internal/advice"
 )
 
 // The steps are successive reconciles of one object. Step n runs at second n, so at(n) is the time of that step.
@@ -51,8 +53,10 @@ func TestComponentFollowsTheOutcome(t *testing.T) {
 			want:         component{State: waits, Reason: "A", Message: "two", Since: at(0), Updated: at(2)},
 		},
 		{
-			name:         "blocked",
-			outcome:      wait(Wait{Reason: "B", Object: "osd.1", Hint: "start it", Also: "more", Blocked: true}),
+			name: "blocked",
+			outcome: wait(Wait{
+				Reason: "B", Severity: cephv1.Blocked, Subject: "osd.1", Remedy: advice.Do("start it"), Others: []cephv1.Problem{{Message: "more"}},
+			}),
 			transitioned: true,
 			want:         component{State: blocked, Reason: "B", Object: "osd.1", Hint: "start it", Also: "more", Since: at(4), Updated: at(4)},
 		},

@@ -7,7 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // conditions returns the conditions to set: the outcome's, followed by the plan's.
@@ -22,7 +22,6 @@ func (p *run) conditions(result runResult, old []any) []Condition {
 
 	// The last of each type wins. Setting both would count as a transition in every reconcile.
 	for _, condition := range result.plan.Conditions {
-		condition.Message = condition.Text()
 		if i := slices.IndexFunc(out, func(o Condition) bool { return o.Type == condition.Type }); i >= 0 {
 			out[i] = condition
 		} else {
@@ -81,6 +80,7 @@ func (p *run) deletionCondition(result runResult) Condition {
 		condition.Status = metav1.ConditionTrue
 		condition.Reason = ready.Reason
 		condition.Message = ready.Message
+		condition.Problems = ready.Problems
 	}
 	return condition
 }
@@ -94,61 +94,20 @@ func StalledMessage(since time.Time, message string) string {
 	return message + "; no progress since " + since.UTC().Format(time.RFC3339)
 }
 
-// outcomeConditions implements the table documented on Report. The messages include their hints.
+// outcomeConditions implements the table documented on Report. The caller sets the types.
 func outcomeConditions(result runResult) (ready, progressing Condition) {
-	shared := Condition{Reason: ReasonSucceeded, Message: "reconciled successfully"}
-	ready.Status = metav1.ConditionTrue
-	progressing.Status = metav1.ConditionFalse
+	problems := result.problems()
+	if len(problems) == 0 {
+		ready = Condition{Status: metav1.ConditionTrue, Reason: ReasonSucceeded, Message: "reconciled successfully"}
+		return ready, Condition{Status: metav1.ConditionFalse, Reason: ready.Reason, Message: ready.Message}
+	}
 
-	switch result.outcome {
-	case waiting:
-		ready.Status = metav1.ConditionFalse
-		progressing.Status = metav1.ConditionTrue
-		if result.wait.Blocked {
-			progressing.Status = metav1.ConditionFalse
-		}
-		shared.Reason = result.wait.Reason
-		shared.Message = result.wait.text()
-	case terminal:
-		ready.Status = metav1.ConditionFalse
+	ready = Reporting(names.ConditionReady, problems...)
+	progressing = Condition{Status: metav1.ConditionTrue, Reason: ready.Reason, Message: ready.Message}
+	if problems[0].NeedsPerson() {
 		progressing.Status = metav1.ConditionFalse
-		shared.Reason = ReasonInvalidSpec
-		shared.Message = cephv1.WithHint(result.err.Error(), "")
-		if invalid, ok := AsTerminal(result.err); ok && invalid.Reason != "" {
-			shared.Reason = invalid.Reason
-		}
-	case failed:
-		ready.Status = metav1.ConditionFalse
-		progressing.Status = metav1.ConditionTrue
-		shared.Reason = ReasonFailed
-		shared.Message = cephv1.WithHint(result.err.Error(), "")
-	case panicked:
-		ready.Status = metav1.ConditionFalse
-		progressing.Status = metav1.ConditionTrue
-		shared.Reason = ReasonPanic
-		shared.Message = cephv1.WithHint(result.err.Error(), reportTheBug)
 	}
-
-	ready.Reason = shared.Reason
-	ready.Message = shared.Message
-	progressing.Reason = shared.Reason
-	progressing.Message = shared.Message
 	return ready, progressing
-}
-
-// text formats the wait as a condition message.
-func (w Wait) text() string {
-	return cephv1.ComponentStatus{Object: w.Object, Message: clipFor(w.Message, w.Object+w.Hint), Hint: w.Hint, Also: w.Also}.Text()
-}
-
-// clipFor shortens message so that it fits in a condition together with rest, which is the hint and other text that must not
-// be cut off. It leaves the message at least maxNote bytes.
-func clipFor(message, rest string) string {
-	const punctuation = 16 // room for what joins the parts, such as " (remedy: )"
-	if rest == "" {
-		return message
-	}
-	return Clip(message, max(maxMessage-len(rest)-punctuation, maxNote))
 }
 
 // setConditions merges this reconcile's conditions into status and reports whether any changed

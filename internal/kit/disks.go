@@ -39,7 +39,7 @@ func (p *run) createIfDisksIdle(ctx context.Context, namespace, host string, cre
 	}
 
 	if other := kube.DiskWriters(jobs.Items, pods.Items)[host]; other != "" {
-		return Waiting(Wait{Reason: "NodeBusy", Message: other + " is using the disks of node " + host, Object: other, For: time.Second})
+		return Waiting(Wait{Reason: "NodeBusy", Message: other + " is using the disks of node " + host, Subject: other, For: time.Second})
 	}
 	return create()
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 )
 
 // TerminalError is a spec error that only the user can fix. It is reported in a condition that
@@ -17,6 +17,8 @@ type TerminalError struct {
 	Reason string
 	// Message says what is wrong and what is allowed.
 	Message string
+	// Remedy is for a fault that correcting the field does not simply end. It may be empty.
+	Remedy advice.Remedy
 	// Err is the cause, if there is one.
 	Err error
 }
@@ -56,12 +58,8 @@ type PanicError struct {
 	Stack string
 }
 
-const reportTheBug = "this is a bug: report it with the output of kubectl castellan support-bundle"
-
 // Error implements error. The stack is logged, not shown to the user.
-func (e *PanicError) Error() string {
-	return cephv1.WithHint(fmt.Sprint("panic: ", e.Value), reportTheBug)
-}
+func (e *PanicError) Error() string { return fmt.Sprint("panic: ", e.Value) }
 
 // ImmutableError reports that an apply failed on an immutable field, such as a Deployment's
 // selector, a Job's template or a StorageClass's parameters. The controller decides whether to

@@ -49,7 +49,7 @@ func (p *run) sendEvents(result runResult, transitioned bool) {
 		newsWithoutCondition := p.opt.Report.None && isNew && !idle
 		if transitioned || newsWithoutCondition {
 			hasFailed := result.outcome == terminal || result.outcome == failed || result.outcome == panicked
-			blocked := result.outcome == waiting && result.wait.Blocked
+			blocked := result.outcome == waiting && result.wait.NeedsPerson()
 			p.sendEvent(Event{Warning: hasFailed || blocked, Reason: ready.Reason, Message: p.subject() + ready.Message})
 		}
 	}

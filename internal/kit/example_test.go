@@ -10,6 +10,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
@@ -104,7 +105,7 @@ func (c *quotaController) Do(_ context.Context, _ *corev1.ConfigMap, action kit.
 // Confirm evaluates a check against live state, just before the effect.
 func (c *quotaController) Confirm(_ context.Context, obj *corev1.ConfigMap, _ kit.Check) (*kit.Wait, error) {
 	if c.quotas[obj.Name] > 1000 {
-		return &kit.Wait{Reason: "QuotaInUse", Message: obj.Name + " is in use", Blocked: true}, nil
+		return &kit.Wait{Reason: "QuotaInUse", Message: obj.Name + " is in use", Severity: cephv1.Blocked}, nil
 	}
 	return nil, nil
 }

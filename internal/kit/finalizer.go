@@ -79,7 +79,7 @@ func (d *deletion) condition() Condition {
 	if d.blocker == nil {
 		return Condition{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionFalse, Reason: ReasonNoDependents, Message: "no dependents remain"}
 	}
-	return Condition{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionTrue, Reason: d.blocker.Reason, Message: d.blocker.text()}
+	return Reporting(names.ConditionDeletionIsBlocked, d.blocker.Problems()...)
 }
 
 // checkDependents finds the objects that depend on the primary resource. It returns nil if the
@@ -96,7 +96,7 @@ func (p *run) checkDependents(ctx context.Context) (*deletion, error) {
 		if err != nil {
 			return nil, fmt.Errorf("listing dependents of kind %s: %w", KindOf(dep.Object), err)
 		}
-		found.Add(KindOf(dep.Object), names...)
+		found.Add(Blocker{Kind: KindOf(dep.Object), Names: names, Empty: !dep.HoldsData, Keep: CopyOutOrRetain})
 	}
 
 	if hasFinder {
@@ -107,7 +107,7 @@ func (p *run) checkDependents(ctx context.Context) (*deletion, error) {
 		found = append(found, more...)
 	}
 
-	return &deletion{found.Wait(deleteThem)}, nil
+	return &deletion{found.Wait(DeleteThem)}, nil
 }
 
 // workBlocked is work for an object whose deletion is blocked by dependents or by a wait of Teardown. It reports the
@@ -121,12 +121,12 @@ func (p *run) workBlocked(ctx context.Context, deletionState *deletion, teardown
 	if deletionState != nil {
 		report.Await(deletionState.blocker)
 	}
-	if wait := teardown.Wait; wait != nil && wait.Blocked {
+	if wait := teardown.Wait; wait != nil && wait.NeedsPerson() {
 		report.Await(wait)
 		report.Conditions = slices.DeleteFunc(slices.Clone(teardown.Conditions), func(c Condition) bool { return c.Type == names.ConditionDeletionIsBlocked })
 	}
 	if observeErr != nil {
-		report.Await(&Wait{Message: "cannot check for other blockers: " + observeErr.Error()})
+		report.Await(&Wait{Reason: ReasonFailed, Message: "cannot check for other blockers: " + observeErr.Error()})
 	}
 	if deletionState != nil {
 		deletionState.blocker = report.Wait
@@ -153,7 +153,7 @@ func (p *run) workBlocked(ctx context.Context, deletionState *deletion, teardown
 	return result
 }
 
-// offerUndo adds the command that cancels the deletion to the hints of a blocked deletion; see UndoDeletion. It adds nothing
+// offerUndo adds the command that cancels the deletion to the remedy of a blocked deletion; see UndoDeletion. It adds nothing
 // once names.TeardownAnnotation shows that the teardown of a cluster has begun.
 func (p *run) offerUndo(result runResult) runResult {
 	kind, err := apiutil.GVKForObject(p.obj, p.env.Client.Scheme())
@@ -161,12 +161,12 @@ func (p *run) offerUndo(result runResult) runResult {
 		return result
 	}
 
-	if result.outcome == waiting && result.wait.Blocked {
-		result.wait.Hint = UndoDeletion(p.obj, kind, result.wait.Hint)
+	if result.outcome == waiting && result.wait.NeedsPerson() {
+		result.wait.Remedy = UndoDeletion(p.obj, kind, result.wait.Remedy)
 	}
 	if result.deletion != nil && result.deletion.blocker != nil {
 		blocker := *result.deletion.blocker
-		blocker.Hint = UndoDeletion(p.obj, kind, blocker.Hint)
+		blocker.Remedy = UndoDeletion(p.obj, kind, blocker.Remedy)
 		result.deletion = &deletion{&blocker}
 	}
 	return result

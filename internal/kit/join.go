@@ -9,11 +9,13 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
-// Await adds a wait to the plan; nil adds nothing. Of several waits, a blocked one gives the reason,
-// then the one that is due first, then the one added first. The others are listed in Wait.Also, and
-// the shortest delay applies. Waits that block a deletion come before all others, and merge into one.
+// Await adds a wait to the plan; nil adds nothing. Of several waits, one that blocks a deletion gives the reason, then the
+// most severe, then the one that is due first, then the one added first. The others are listed in Wait.Others, and
+// the shortest delay applies.
 func (p *Plan) Await(w *Wait) {
 	if w == nil {
 		return
@@ -25,32 +27,28 @@ func (p *Plan) Await(w *Wait) {
 
 	kept := *p.Wait
 	other := *w
-	if kept.BlocksDeletion && other.BlocksDeletion {
-		p.Wait = new(mergeBlockers(kept, other))
-		return
-	}
-
-	delay := sooner(kept.For, other.For)
 	if outranks(other, kept) {
 		kept, other = other, kept
 	}
-	kept.For = delay
+	kept.For = sooner(kept.For, other.For)
 	kept.Refused = kept.Refused || other.refused()
 
-	// The other wait is mentioned unless the main one already says the same.
-	if text := other.text(); !strings.Contains(kept.text(), text) {
-		kept.Also = Clip(strings.TrimPrefix(kept.Also+"; "+text, "; "), maxNote)
+	for _, problem := range other.Problems() {
+		saysTheSame := func(listed cephv1.Problem) bool { return listed.Statement() == problem.Statement() }
+		if !slices.ContainsFunc(kept.Problems(), saysTheSame) {
+			kept.Others = append(slices.Clip(kept.Others), problem)
+		}
 	}
 	p.Wait = &kept
 }
 
-// outranks reports whether a, and not b, is the main wait, whose reason and message are shown. b wins a tie.
+// outranks reports whether a, and not b, is the main wait, whose reason is shown. b wins a tie.
 func outranks(a, b Wait) bool {
 	if a.BlocksDeletion != b.BlocksDeletion {
 		return a.BlocksDeletion
 	}
-	if a.Blocked != b.Blocked {
-		return a.Blocked
+	if order := BySeverity(a.Problem, b.Problem); order != 0 {
+		return order > 0
 	}
 	aIsDueFirst := sooner(a.For, b.For) != b.For
 	return aIsDueFirst

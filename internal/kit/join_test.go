@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
@@ -19,14 +20,14 @@ import (
 func TestAwait(t *testing.T) {
 	soon := &kit.Wait{Reason: "Soon", Message: "s", For: time.Second}
 	late := &kit.Wait{Reason: "Late", Message: "l", For: time.Minute}
-	blocked := &kit.Wait{Reason: "Blocked", Message: "b", Blocked: true}
+	blocked := &kit.Wait{Reason: "Blocked", Message: "b", Severity: cephv1.Blocked}
 
 	for _, c := range []struct{ first, second, want *kit.Wait }{
 		{},
 		{first: soon, want: soon},
 		{first: soon, second: soon, want: soon},
-		{first: soon, second: late, want: &kit.Wait{Reason: "Soon", Message: "s", For: time.Second, Also: "l"}},
-		{first: soon, second: blocked, want: &kit.Wait{Reason: "Blocked", Message: "b", Blocked: true, For: time.Second, Also: "s"}},
+		{first: soon, second: late, want: &kit.Wait{Reason: "Soon", Message: "s", For: time.Second, Others: late.Problems()}},
+		{first: soon, second: blocked, want: &kit.Wait{Reason: "Blocked", Message: "b", Severity: cephv1.Blocked, For: time.Second, Others: soon.Problems()}},
 	} {
 		first := kit.Plan{Wait: c.first, Next: time.Hour}
 		second := kit.Plan{Wait: c.second}

@@ -20,6 +20,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -887,7 +889,7 @@ func TestPlanString(t *testing.T) {
 		Create: []kit.Object{keepSecret(k)}, Apply: []kit.Object{keepDeployment(k), keepConfig(k)},
 		Do:         []kit.Action{kit.Confirmed{Check: nobodyIn{"a"}, Then: kit.Delete{Object: keepDeployment(k)}}},
 		Conditions: []kit.Condition{{Type: "X", Status: "True", Reason: "Y", Message: "z"}},
-		Wait:       &kit.Wait{Reason: "W", Message: "for it", Hint: "wait"}, Err: kit.Terminal("spec.x", "no"),
+		Wait:       &kit.Wait{Reason: "W", Message: "for it", Remedy: advice.Do("wait")}, Err: kit.Terminal("spec.x", "no"),
 	}
 
 	want := `create Secret ns/a-key
@@ -1064,7 +1066,7 @@ func (c *roomKeeper) Observe(ctx context.Context, _ *Keep) (keepState, error) {
 
 func (c *roomKeeper) Plan(_ *Keep, s keepState) kit.Plan {
 	if s.RoomBusy {
-		return kit.Plan{Wait: &kit.Wait{Reason: "RoomBusy", Message: "somebody sleeps here", Blocked: true}}
+		return kit.Plan{Wait: &kit.Wait{Reason: "RoomBusy", Message: "somebody sleeps here", Severity: cephv1.Blocked}}
 	}
 	return kit.Plan{}
 }

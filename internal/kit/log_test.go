@@ -8,6 +8,8 @@ import (
 	"github.com/go-logr/logr/funcr"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -19,7 +21,7 @@ func TestWaitIsLoggedWhenItsReasonChanges(t *testing.T) {
 	for _, wait := range []*kit.Wait{
 		{Reason: "Moving", Message: "3 PGs"},
 		{Reason: "Moving", Message: "2 PGs"},
-		{Reason: "Full", Message: "no room", Hint: "add a disk", Blocked: true},
+		{Reason: "Full", Message: "no room", Remedy: advice.Do("add a disk"), Severity: cephv1.Blocked},
 		nil, nil,
 		{Reason: "Full", Message: "again"},
 	} {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
@@ -23,7 +25,7 @@ const ReasonCephTooOld = "CephTooOld"
 func NeedsCeph(field, oldest string) *Wait {
 	return &Wait{
 		Reason: ReasonCephTooOld, Message: field + " needs Ceph " + oldest + " or later",
-		Hint: "upgrade Ceph to " + release.Advised + ", or change the spec", Blocked: true, For: time.Minute,
+		Remedy: advice.Do("upgrade Ceph to " + release.Advised + ", or change the spec"), Severity: cephv1.Blocked, For: time.Minute,
 	}
 }
 

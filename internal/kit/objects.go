@@ -78,7 +78,7 @@ func (p *run) createNow(ctx context.Context, want Object, desired *unstructured.
 		err := p.env.Client.Create(ctx, desired, client.FieldOwner(kube.FieldOwner))
 		if KindOf(desired) == "Pod" && isDenied(err) {
 			denied := diagnose.Denied("pod "+desired.GetName(), desired.GetLabels(), err.Error())
-			return Waiting(Wait{Reason: "PodDenied", Message: denied, Hint: cephv1.HintOf(denied), Blocked: true})
+			return Waiting(Wait{Reason: "PodDenied", Severity: cephv1.Blocked, Message: denied.Message, Remedy: denied.Remedy})
 		}
 		return err
 	})

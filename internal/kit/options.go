@@ -153,7 +153,7 @@ func (o Options) unownedMapper(scheme *runtime.Scheme, primary Object) (kube.Map
 //
 //	outcome   Ready                     Progressing
 //	done      True  ReconcileSucceeded  False ReconcileSucceeded
-//	Wait      False <reason>            True  <reason>, or False if Wait.Blocked
+//	Wait      False <reason>            True  <reason>, or False if it needs a person
 //	terminal  False InvalidSpec         False InvalidSpec; the message names the field
 //	error     False ReconcileFailed     True  ReconcileFailed (it is retried)
 //
@@ -218,6 +218,8 @@ type Dependent struct {
 	Object Object
 	// Parents returns the keys of the primary resources that an object needs.
 	Parents kube.MapFunc
+	// HoldsData means that deleting one loses data, unless its reclaim policy is Retain.
+	HoldsData bool
 	// AnyNamespace also searches the other namespaces in the cache.
 	AnyNamespace bool
 }

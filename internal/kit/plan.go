@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -89,7 +90,7 @@ func (p Plan) String() string {
 		lines = append(lines, "do: "+a.String())
 	}
 	for _, c := range p.Conditions {
-		lines = append(lines, fmt.Sprintf("condition %s=%s %s: %s", c.Type, c.Status, c.Reason, c.Text()))
+		lines = append(lines, fmt.Sprintf("condition %s=%s %s: %s", c.Type, c.Status, c.Reason, c.Message))
 	}
 	if p.Wait != nil {
 		lines = append(lines, "wait: "+p.Wait.String())
@@ -207,17 +208,16 @@ func (a Delete) String() string { return "deleting " + Name(a.Object) }
 
 // Condition is one condition of the primary resource, in the shape that Rook's and
 // Kubernetes' conditions share. kit adds the times and the generation.
+//
+// Build a condition that reports a problem with Reporting.
 type Condition struct {
-	Type   string
-	Status metav1.ConditionStatus
-	Reason string // CamelCase, from a documented set
-	// Message may quote anyone, and Hint is the remedy, as in Wait.
+	Type    string
+	Status  metav1.ConditionStatus
+	Reason  string // CamelCase, from a documented set
 	Message string
-	Hint    string
+	// Problems replace the entries of this type in status.problems.
+	Problems []cephv1.Problem
 }
-
-// Text returns the message as it is stored, with the hint.
-func (c Condition) Text() string { return cephv1.WithHint(clipFor(c.Message, c.Hint), c.Hint) }
 
 // Event is sent on an object that the user touched or watches.
 type Event struct {
@@ -230,42 +230,36 @@ type Event struct {
 // Wait describes what a reconcile is waiting for, when to retry and what the user can do. It is
 // not an error and causes no backoff.
 type Wait struct {
-	// Reason is CamelCase and from a small set: it is a metric label.
-	Reason string
-	// Message is for the user and names the blocker: "osd.3 not ok-to-stop: pgs 2.1f,
-	// 2.3a would go inactive".
-	Message string
+	// Problem names the blocker. Its reason is a metric label, so it comes from a small set. Its severity is Waiting
+	// if unset. kit sets its type and its time.
+	cephv1.Problem
+
 	// For is the requeue delay. Zero relies on watches, with Options.Resync as the fallback.
 	For time.Duration
-	// Object optionally names the blocker: "Deployment rook-ceph-mon-a", "osd.3".
-	Object string
-	// Hint is what the user can do about it, if anything. Administrators paste it, so it consists of our own words and
-	// of valid names: see package advice. Message may quote anyone, because kit takes no remedy from it.
-	Hint string
-	// Blocked is true if progress needs outside intervention, and false for a normal wait such as
-	// a starting pod.
-	Blocked bool
 	// Refused is true if the spec is not applied as it stands, which gives the phase Phases.Failed. The
 	// reason InvalidSpec implies it.
 	Refused bool
 	// BlocksDeletion marks a wait of Teardown that names what prevents the deletion; see Blockers. kit
-	// then runs none of that plan's effects, and adds the dependents to the message.
+	// then runs none of that plan's effects, and also reports the dependents.
 	BlocksDeletion bool
-	// KeepData says how to keep the data that deleting the blockers would destroy, if any. Blockers.Wait sets it.
-	KeepData string
-	// Also describes the other waits of the same reconcile. Plan.Await sets it.
-	Also string
+	// Others are the problems of the other waits of the same reconcile. Plan.Await sets them.
+	Others []cephv1.Problem
 }
 
 func (w Wait) refused() bool { return w.Refused || w.Reason == ReasonInvalidSpec }
 
+// Problems returns the main problem and then the others, each with a severity.
+func (w Wait) Problems() []cephv1.Problem {
+	problems := append([]cephv1.Problem{w.Problem}, w.Others...)
+	for i := range problems {
+		problems[i].Severity = cmp.Or(problems[i].Severity, cephv1.Waiting)
+	}
+	return problems
+}
+
 // String returns the wait in one line.
 func (w Wait) String() string {
-	message := w.Reason
-	if w.Message != "" {
-		message += ": " + w.Message
-	}
-	return cephv1.ComponentStatus{Message: message, Hint: w.Hint, Also: w.Also}.Text()
+	return strings.TrimSuffix(w.Reason+": "+Describe(w.Problems()...), ": ")
 }
 
 // Name formats an object for messages: "Secret rook-ceph/rook-ceph-mon". If the object has no

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -465,7 +466,7 @@ func (p *run) classify(plan Plan, err error) runResult {
 		result.wait = Wait{
 			Reason:  ReasonTerminating,
 			Message: p.terminatingObject + " is still terminating",
-			Object:  p.terminatingObject,
+			Subject: p.terminatingObject,
 			For:     5 * time.Second,
 		}
 	case p.actionsRun > 0:
@@ -528,7 +529,7 @@ func (p *run) notConverging(result runResult) runResult {
 
 	result.outcome = waiting
 	result.err = nil
-	result.wait = Wait{Reason: ReasonNotConverging, Message: msg, Hint: "check whether a webhook or another controller undoes the change"}
+	result.wait = Wait{Reason: ReasonNotConverging, Message: msg, Remedy: advice.Do("check whether a webhook or another controller undoes the change")}
 	return result
 }
 
@@ -594,7 +595,7 @@ func (p *run) log(ctx context.Context, result runResult) {
 		if previous == result.wait.Reason {
 			logger = logger.V(1)
 		}
-		logger.Info("waiting", "reason", result.wait.Reason, "message", result.wait.text(), "blocked", result.wait.Blocked)
+		logger.Info("waiting", "reason", result.wait.Reason, "message", Describe(result.problems()...), "blocked", result.wait.NeedsPerson())
 	case done, gone:
 		reason, waited := p.loggedWaits.LoadAndDelete(p.key)
 		if waited {

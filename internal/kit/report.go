@@ -29,6 +29,7 @@ const (
 	ReasonNotConverging = "NotConverging"
 	ReasonStalled       = "Stalled"
 	ReasonInProgress    = "InProgress"
+	ReasonMoreProblems  = "MoreProblems"
 	ReasonTerminating   = "Terminating"
 	ReasonStateChanged  = "ReconcileRequeuing"
 	ReasonHasDependents = "ObjectHasDependents"
@@ -115,7 +116,10 @@ func (p *run) statusPatch(base Object, result runResult) (body []byte, transitio
 	if err != nil {
 		return nil, false, err
 	}
-	transitioned = p.setOutcome(want, result)
+	transitioned, err = p.setOutcome(want, result)
+	if err != nil {
+		return nil, false, err
+	}
 	if reflect.DeepEqual(was, want) {
 		return nil, false, nil
 	}
@@ -154,11 +158,11 @@ func (p *run) statusIsCurrent(base Object, result runResult) bool {
 	if err != nil {
 		return false
 	}
-	p.setOutcome(want, result)
-	return reflect.DeepEqual(was, want)
+	_, err = p.setOutcome(want, result)
+	return err == nil && reflect.DeepEqual(was, want)
 }
 
-// reportedFields is like statusOf, but converts only the phase, observedGeneration, the components and the
+// reportedFields is like statusOf, but converts only the phase, observedGeneration, the components, the problems and the
 // conditions of the reported types. It returns false unless obj has a typed status with conditions.
 func reportedFields(obj Object, reported []Condition) (map[string]any, bool) {
 	status := reflect.Indirect(reflect.ValueOf(obj).Elem().FieldByName("Status"))
@@ -171,7 +175,7 @@ func reportedFields(obj Object, reported []Condition) (map[string]any, bool) {
 	}
 
 	partialStatus := reflect.New(status.Type()).Elem()
-	for _, name := range []string{"Phase", "ObservedGeneration", "Components"} {
+	for _, name := range []string{"Phase", "ObservedGeneration", "Components", "Problems"} {
 		if field := status.FieldByName(name); field.IsValid() {
 			partialStatus.FieldByName(name).Set(field)
 		}
@@ -206,9 +210,11 @@ func (p *run) desiredStatus(was map[string]any, result runResult) (map[string]an
 		if err != nil {
 			return nil, err
 		}
-		// Conditions are merged by type from Plan.Conditions.
-		delete(observed, "conditions")
-		delete(planned, "conditions")
+		// These lists are merged by type from Plan.Conditions.
+		for _, list := range []string{"conditions", "problems"} {
+			delete(observed, list)
+			delete(planned, list)
+		}
 		want, err = withChanges(was, observed, planned)
 		if err != nil {
 			return nil, err
@@ -256,12 +262,12 @@ func (p *run) phase(result runResult) string {
 	return ""
 }
 
-// setOutcome merges the conditions and the component of this reconcile into status, and reports whether any of them
-// changed its state or reason.
-func (p *run) setOutcome(status map[string]any, result runResult) bool {
+// setOutcome merges the conditions, the component and the problems of this reconcile into status. It reports whether a
+// condition or the component changed its state or reason.
+func (p *run) setOutcome(status map[string]any, result runResult) (transitioned bool, err error) {
 	conditionTransitioned := p.setConditions(status, result)
 	componentTransitioned := p.setComponent(status, result)
-	return conditionTransitioned || componentTransitioned
+	return conditionTransitioned || componentTransitioned, p.setProblems(status, result)
 }
 
 // dropUnknownFields round-trips status through its Go type to drop unknown fields. This supports kinds

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -278,7 +279,7 @@ func (c *keeper) Plan(keep *Keep, observed keepState) kit.Plan {
 		plan.Events = append(plan.Events, kit.Event{Object: keepDeployment(keep), Reason: "Moved", Message: "the rooms were changed"})
 	}
 	if !observed.DeploymentReady {
-		plan.Wait = &kit.Wait{Reason: "DeploymentNotReady", Object: "Deployment " + keep.Name, Message: "no pod is ready", For: 10 * time.Second}
+		plan.Wait = &kit.Wait{Reason: "DeploymentNotReady", Subject: "Deployment " + keep.Name, Message: "no pod is ready", For: 10 * time.Second}
 	}
 
 	want := keep.DeepCopyObject().(*Keep)
@@ -317,7 +318,7 @@ func (c *keeper) Confirm(_ context.Context, k *Keep, check kit.Check) (*kit.Wait
 		return nil, err
 	}
 	if busy {
-		return &kit.Wait{Reason: "RoomsBusy", Message: "somebody is in " + k.Name, For: 5 * time.Second, Blocked: true}, nil
+		return &kit.Wait{Reason: "RoomsBusy", Message: "somebody is in " + k.Name, For: 5 * time.Second, Severity: cephv1.Blocked}, nil
 	}
 	return nil, nil
 }

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/sns"
 	"github.com/aws/smithy-go/middleware"
@@ -28,6 +28,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -229,9 +230,9 @@ func (s *Store) OwnerKey(ctx context.Context, bucket *admin.Bucket) (rgw.Key, er
 		return keys[0], nil
 	}
 
-	return rgw.Key{}, kit.Waiting(kit.Wait{Reason: ReasonNoOwnerKey, Blocked: true,
+	return rgw.Key{}, kit.Waiting(kit.Wait{Reason: ReasonNoOwnerKey, Severity: cephv1.Blocked,
 		Message: "cannot configure bucket " + bucket.Bucket + ": its owner is an account, or a user without an S3 key",
-		Hint:    "give the bucket to a user that has an S3 key"})
+		Remedy:  advice.Do("give the bucket to a user that has an S3 key")})
 }
 
 // Change is an action on a gateway. The controller's Do calls Run.

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -103,9 +104,9 @@ func (o *Opener) readAdminCredentials(ctx context.Context, namespace, endpoint s
 	credentials.AccessKey = field("accessKey")
 	credentials.SecretKey = field("secretKey")
 	if credentials.AccessKey.IsZero() || credentials.SecretKey.IsZero() {
-		return credentials, kit.Waiting(kit.Wait{Reason: ReasonNotReady, Blocked: true, For: retryAfter,
+		return credentials, kit.Waiting(kit.Wait{Reason: ReasonNotReady, Severity: cephv1.Blocked, For: retryAfter,
 			Message: "there is no key for the gateway at " + endpoint,
-			Hint:    "create Secret " + namespace + "/" + AdminUser + " with accessKey and secretKey, or the CephObjectStore that the StorageClass names",
+			Remedy:  advice.Do("create Secret %s/%s with accessKey and secretKey, or the CephObjectStore that the StorageClass names", namespace, AdminUser),
 		})
 	}
 	return credentials, nil

@@ -252,5 +252,5 @@ func (h *httpClient) unreachable(req *http.Request, err error) error {
 	if h.policy.peer {
 		return errors.New(cause)
 	}
-	return waiting(h.store, ReasonUnreachable, fmt.Sprintf("does not answer at %s: %s", req.URL.Host, cause), "", false)
+	return waiting(h.store, ReasonUnreachable, fmt.Sprintf("does not answer at %s: %s", req.URL.Host, cause), cephv1.Waiting, nil)
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -61,9 +62,9 @@ func (s *Store) reach(ctx context.Context, master rgw.Document) (*Store, error) 
 		problems = append(problems, endpoint+": "+err.Error())
 	}
 
-	return nil, kit.Waiting(kit.Wait{Reason: copies.ReasonMasterUnreachable, Blocked: true, For: retryAfter,
+	return nil, kit.Waiting(kit.Wait{Reason: copies.ReasonMasterUnreachable, Severity: cephv1.Blocked, For: retryAfter,
 		Message: fmt.Sprintf("cannot reach master zone %s: %s", master.Text("name"), cmp.Or(strings.Join(problems, "; "), "it has no endpoints")),
-		Hint:    "start its gateways, and check that the operator reaches and trusts its endpoints"})
+		Remedy:  advice.Do("start its gateways, and check that the operator reaches and trusts its endpoints")})
 }
 
 // peerConnection returns the store's connection with the TLS settings for the other zones of its realm.

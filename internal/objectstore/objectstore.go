@@ -21,6 +21,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -183,10 +184,10 @@ func (o *Opener) Open(ctx context.Context, key kit.Key) (*Store, error) {
 	}
 
 	if store == nil {
-		return nil, waiting(key, ReasonNotFound, "does not exist", "create it, or correct the name that refers to it", true)
+		return nil, waiting(key, ReasonNotFound, "does not exist", cephv1.Blocked, advice.Do("create it, or correct the name that refers to it"))
 	}
 	if !Serves(store, "admin") {
-		return nil, waiting(key, ReasonNoAdminAPI, "does not list admin in spec.protocols.enableAPIs", "", true)
+		return nil, waiting(key, ReasonNoAdminAPI, "does not list admin in spec.protocols.enableAPIs", cephv1.Blocked, advice.Do("add admin to that list"))
 	}
 
 	// The gateways of a paused cluster are not asked. If the cluster cannot be read, the store is opened anyway.
@@ -205,8 +206,7 @@ func (o *Opener) Open(ctx context.Context, key kit.Key) (*Store, error) {
 // Connect opens a store with the given connection.
 func (o *Opener) Connect(store *cephv1.CephObjectStore, connection Connection) (*Store, error) {
 	if connection.URL == "" || connection.AccessKey.IsZero() || connection.SecretKey.IsZero() {
-		hint := "run kubectl castellan -n " + store.Namespace + " why cephobjectstore/" + store.Name
-		return nil, waiting(client.ObjectKeyFromObject(store), ReasonNotReady, "is not ready", hint, false)
+		return nil, waiting(client.ObjectKeyFromObject(store), ReasonNotReady, "is not ready", cephv1.Waiting, nil)
 	}
 
 	httpClient := o.client(store, connection)
@@ -220,10 +220,10 @@ func NotFound(err error) bool {
 	return ok && w.Wait.Reason == ReasonNotFound
 }
 
-// waiting returns the wait "CephObjectStore <key> <problem>". blocked means that it does not end unless someone acts.
-func waiting(key kit.Key, reason, problem, hint string, blocked bool) error {
+// waiting returns the wait "CephObjectStore <key> <problem>".
+func waiting(key kit.Key, reason, problem string, severity cephv1.Severity, remedy advice.Remedy) error {
 	name := fmt.Sprintf("CephObjectStore %s", key)
-	return kit.Waiting(kit.Wait{Reason: reason, Message: name + " " + problem, Hint: hint, Object: name, For: retryAfter, Blocked: blocked})
+	return kit.Waiting(kit.Wait{Reason: reason, Message: name + " " + problem, Severity: severity, Remedy: remedy, Subject: name, For: retryAfter})
 }
 
 // Serves reports whether the store's gateways offer an API.

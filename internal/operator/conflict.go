@@ -12,10 +12,10 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -122,7 +122,7 @@ func (p *process) unadoptable(ctx context.Context, watched scope) (refused refus
 func (r refusals) gate(next func(kit.Object) *kit.Plan) func(kit.Object) *kit.Plan {
 	return func(obj kit.Object) *kit.Plan {
 		if why := r.byNamespace[obj.GetNamespace()]; why != "" {
-			return &kit.Plan{Wait: &kit.Wait{Reason: reasonUnadoptable, Message: why, Blocked: true}}
+			return &kit.Plan{Wait: &kit.Wait{Reason: reasonUnadoptable, Message: why, Severity: cephv1.Blocked}}
 		}
 		if next == nil {
 			return nil
@@ -251,9 +251,9 @@ func (c conflictController) Plan(kit.Object, struct{}) kit.Plan {
 		return kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionOperatorConflict}}}
 	}
 	return kit.Plan{
-		Conditions: []kit.Condition{{Type: names.ConditionOperatorConflict, Status: metav1.ConditionTrue, Reason: c.reason, Message: c.message}},
+		Conditions: []kit.Condition{kit.Reporting(names.ConditionOperatorConflict, cephv1.Problem{Reason: c.reason, Message: c.message})},
 		// The other operator may drop the condition, so it is restored periodically.
-		Wait: &kit.Wait{Reason: c.reason, Message: c.message, Blocked: true, For: 30 * time.Second},
+		Wait: &kit.Wait{Reason: c.reason, Message: c.message, Severity: cephv1.Blocked, For: 30 * time.Second},
 	}
 }
 

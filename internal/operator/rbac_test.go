@@ -26,6 +26,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/storage/earlier"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
@@ -247,7 +249,7 @@ func conditions(ctx context.Context, c client.Client, cl *cephv1.CephCluster) []
 		out = append(out, fmt.Sprintf("%s=%s %s: %s", cond.Type, cond.Status, cond.Reason, cond.Message))
 	}
 	for name, c := range cl.Status.Components {
-		out = append(out, fmt.Sprintf("%s=%s %s: %s", name, c.State, c.Reason, c.Text()))
+		out = append(out, fmt.Sprintf("%s=%s %s: %s", name, c.State, c.Reason, kit.Describe(kube.ProblemsOf(cl, name)...)))
 	}
 	return out
 }

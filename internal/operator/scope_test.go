@@ -87,7 +87,7 @@ func TestOnlyUnclaimedClustersAreToldWhy(t *testing.T) {
 
 	// The message for a cluster in namespace "other" depends on the namespaces that the operator is configured to watch.
 	for want, namespaces := range map[string][]string{"no permissions": {"own", "other"}, envCurrentOnly: {"own"}, envWatch: {"own", "third"}} {
-		if got := whyUnserved("own", "other", scope{namespaces: namespaces}); !strings.Contains(got, want) {
+		if got := whyUnserved("own", "other", scope{namespaces: namespaces}).String(); !strings.Contains(got, want) {
 			t.Errorf("configured for %v, the message is %q, want it to contain %q", namespaces, got, want)
 		}
 	}

@@ -15,7 +15,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -41,12 +43,13 @@ func (p *process) reportUnserved(watched scope, desired func() *scope) manager.R
 
 			for i := range list.Items {
 				cl := &list.Items[i]
-				message := whyUnserved(p.operator.Namespace, cl.Namespace, *desired())
+				problem := whyUnserved(p.operator.Namespace, cl.Namespace, *desired())
+				message := problem.String()
 				if slices.Contains(watched.namespaces, cl.Namespace) || !unclaimed(cl) || reported[cl.UID] == message {
 					continue
 				}
 				// If the write is forbidden, the log is the only place for the message.
-				err := setUnserved(ctx, p.live, cl, message)
+				err := setUnserved(ctx, p.live, cl, problem)
 				if err == nil || apierrors.IsForbidden(err) {
 					reported[cl.UID] = message
 					p.log.Info(message, "cephcluster", cl.Namespace+"/"+cl.Name)
@@ -66,29 +69,34 @@ func unclaimed(cl *cephv1.CephCluster) bool {
 	return hadTime && !takenUp && !kube.Skipped(cl)
 }
 
-// whyUnserved returns the status message for a CephCluster in namespace, which the operator in namespace own does not watch.
-func whyUnserved(own, namespace string, wanted scope) string {
-	operator := "the operator in namespace " + own
+// whyUnserved returns the problem of a CephCluster in namespace, which the operator in namespace own does not watch.
+func whyUnserved(own, namespace string, wanted scope) cephv1.Problem {
+	problem := cephv1.Problem{Type: names.ConditionReady, Reason: reasonNotServed, Severity: cephv1.Blocked, Message: "the operator in namespace " + own}
 	switch {
 	case len(wanted.namespaces) == 0 || slices.Contains(wanted.namespaces, namespace):
-		return cephv1.WithHint(operator+" has no permissions in namespace "+namespace,
-			"install the chart rook-ceph-cluster there, or apply common-second-cluster.yaml from the release's manifests for it")
+		problem.Message += " has no permissions in namespace " + namespace
+		problem.Remedy = advice.Do("install the chart rook-ceph-cluster there, or apply common-second-cluster.yaml from the release's manifests for it")
 	case len(wanted.namespaces) == 1:
-		return cephv1.WithHint(operator+" watches only its own namespace",
-			"set "+envCurrentOnly+" or the chart value currentNamespaceOnly to false, or install an operator in namespace "+namespace)
+		problem.Message += " watches only its own namespace"
+		problem.Remedy = advice.Do("set %s or the chart value currentNamespaceOnly to false, or install an operator in namespace %s", envCurrentOnly, namespace)
+	default:
+		problem.Message += " does not watch namespace " + namespace
+		problem.Remedy = advice.Do("add it to %s or the chart value watchNamespaces", envWatch)
 	}
-	return cephv1.WithHint(operator+" does not watch namespace "+namespace, "add it to "+envWatch+" or the chart value watchNamespaces")
+	return problem
 }
 
-// setUnserved writes message into a CephCluster's status and Ready condition. It fails if the cluster has changed since it was read.
-func setUnserved(ctx context.Context, live client.Client, cl *cephv1.CephCluster, message string) error {
+// setUnserved writes a problem into a CephCluster's status and Ready condition. It fails if the cluster has changed since it was read.
+func setUnserved(ctx context.Context, live client.Client, cl *cephv1.CephCluster, problem cephv1.Problem) error {
+	message := problem.String()
 	if cl.Status.Message == message {
 		return nil
 	}
 
+	problem.Since = metav1.Now()
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"resourceVersion": cl.ResourceVersion},
-		"status": map[string]any{"message": message, "conditions": []cephv1.Condition{{
+		"status": map[string]any{"message": message, "problems": []cephv1.Problem{problem}, "conditions": []cephv1.Condition{{
 			Type: cephv1.ConditionReady, Status: corev1.ConditionFalse, Reason: reasonNotServed, Message: message,
 			LastHeartbeatTime: metav1.Now(), LastTransitionTime: metav1.Now(),
 		}}},

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
@@ -115,7 +116,7 @@ func (p *Plugin) OperatorPod(ctx context.Context, namespace string) (*corev1.Pod
 	}
 
 	return p.runningPod(ctx, namespace, client.MatchingLabels{"app": OperatorName}, "the operator",
-		"check Deployment "+OperatorName+", or name its namespace with --operator-namespace")
+		advice.Do("check Deployment "+OperatorName+", or name its namespace with --operator-namespace"))
 }
 
 // DaemonPod returns the running pod of a daemon such as "osd.3", or a *NoPodError.
@@ -125,35 +126,39 @@ func (p *Plugin) DaemonPod(ctx context.Context, namespace, daemon string) (*core
 		return nil, fmt.Errorf("invalid daemon %q: expected a name such as mon.a, mgr.a, osd.3 or mds.myfs-a", daemon)
 	}
 
-	return p.runningPod(ctx, namespace, client.MatchingLabels{"app": "rook-ceph-" + kind, "ceph_daemon_id": id}, daemon, "see kubectl castellan why "+daemon)
+	findCause := advice.Do("find the cause").Plugin(namespace, "why %s", daemon)
+	return p.runningPod(ctx, namespace, client.MatchingLabels{"app": "rook-ceph-" + kind, "ceph_daemon_id": id}, daemon, findCause)
 }
 
 // NoPodError means that the pods could be listed and that none runs.
 type NoPodError struct {
 	// Subject is whose pod is missing, such as "the operator" or "osd.3".
 	Subject, Namespace string
-	// Problem quotes the status of a pod, or is "". Hint is the remedy.
-	Problem, Hint string
+	// Problem quotes the status of a pod, or is "".
+	Problem string
+	Remedy  advice.Remedy
 }
 
 // Error implements error.
 func (e *NoPodError) Error() string {
-	detail := e.Hint
+	detail := e.Remedy.String()
 	if e.Problem != "" {
-		detail = cephv1.WithHint(e.Problem, e.Hint)
+		detail = cephv1.Problem{Message: e.Problem, Remedy: e.Remedy}.String()
 	}
 	return fmt.Sprintf("%s has no running pod in namespace %s: %s", e.Subject, e.Namespace, detail)
 }
 
 // runningPod returns a running pod with the labels. It prefers a ready pod, because a pod on a lost node still has the
-// phase Running. subject and hint are for the *NoPodError; the diagnosis of a pod replaces hint if it has a remedy.
-func (p *Plugin) runningPod(ctx context.Context, namespace string, labels client.MatchingLabels, subject, hint string) (found *corev1.Pod, _ error) {
+// phase Running. subject and remedy are for the *NoPodError, unless the diagnosis of a pod has a remedy of its own.
+func (p *Plugin) runningPod(
+	ctx context.Context, namespace string, labels client.MatchingLabels, subject string, remedy advice.Remedy,
+) (found *corev1.Pod, _ error) {
 	pods, err := p.Pods(ctx, namespace, labels)
 	if err != nil {
 		return nil, err
 	}
 
-	var problem string
+	problem := cephv1.Problem{Remedy: remedy}
 	for i := range pods {
 		pod := &pods[i]
 		containerWaits := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.State.Waiting != nil })
@@ -162,14 +167,13 @@ func (p *Plugin) runningPod(ctx context.Context, namespace string, labels client
 			found = pod
 		}
 
-		if d := diagnose.Inspect(pod); d.Problem != "" {
-			problem = "pod " + d.Pod + " " + d.Problem
-			hint = cmp.Or(d.Remedy, hint)
+		if cause := diagnose.Pod(pod); cause != nil {
+			problem = cephv1.Problem{Remedy: remedy}.Because(cause)
 		}
 	}
 
 	if found == nil {
-		return nil, &NoPodError{Subject: subject, Namespace: namespace, Problem: problem, Hint: hint}
+		return nil, &NoPodError{Subject: subject, Namespace: namespace, Problem: problem.Message, Remedy: problem.Remedy}
 	}
 	return found, nil
 }
@@ -310,7 +314,7 @@ func (p *Plugin) NewestOperatorPod(ctx context.Context, target Target) (*corev1.
 		return nil, err
 	}
 	if len(pods) == 0 {
-		return nil, &NoPodError{Subject: "the operator", Namespace: deployment.Namespace, Hint: "check Deployment " + deployment.Name}
+		return nil, &NoPodError{Subject: "the operator", Namespace: deployment.Namespace, Remedy: advice.Do("check Deployment %s", deployment.Name)}
 	}
 
 	byAge := func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) }

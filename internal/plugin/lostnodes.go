@@ -18,13 +18,13 @@ func LostNode(c *cephv1.CephCluster, node string) *cephv1.LostNode {
 	return &c.Status.LostNodes[i]
 }
 
-// DescribeLostNode returns an entry's state, message and hint on one line.
+// DescribeLostNode returns an entry's state, message and remedy on one line.
 func DescribeLostNode(n *cephv1.LostNode) string {
 	text := n.Name + " is " + string(n.State)
 	if n.Message != "" {
 		text += ": " + n.Message
 	}
-	return cephv1.WithHint(text, n.Hint)
+	return cephv1.Problem{Message: text, Remedy: n.Remedy}.String()
 }
 
 // CanFence reports whether blocklisting a node in Ceph cuts it off from a volume. That is not so for NFS and NVMe-oF,

@@ -5,16 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
@@ -101,34 +97,6 @@ type Outcome = cli.Outcome
 
 // Done returns an Outcome with a message and no notes.
 func Done(format string, args ...any) Outcome { return cli.Done(format, args...) }
-
-var (
-	// pluginCommand matches the beginning of a command of the plugin, unless a flag such as -n follows.
-	pluginCommand = regexp.MustCompile(`kubectl castellan ([^-])`)
-	// guidePath matches the path of a guide in the repository.
-	guidePath = regexp.MustCompile(`(^| )docs/`)
-)
-
-// ForUser makes a remedy usable as it is printed. It turns the paths of guides into links, and adds the cluster's
-// namespace, if that is known, to the plugin's commands, which might otherwise act on another cluster.
-func ForUser(remedy, namespace string) string {
-	if advice.Valid(namespace) {
-		remedy = pluginCommand.ReplaceAllString(remedy, "kubectl castellan -n "+namespace+" $1")
-	}
-	return guidePath.ReplaceAllString(remedy, "${1}"+names.DocsURL)
-}
-
-// WriteMessage writes a message from the status of the cluster in a namespace, and then its remedy with each command on
-// a line of its own.
-func WriteMessage(page display.Page, namespace, text string) {
-	message, remedy := cephv1.SplitHint(text)
-	if message != "" {
-		page.Text(message)
-	}
-	if remedy != "" {
-		page.Labeled(display.Good, "Do: ", 0).Remedy(ForUser(remedy, namespace))
-	}
-}
 
 // OneLine puts untrusted text on one line, so that it cannot forge a row or column of the output.
 func OneLine(s string) string { return cli.OneLine(s) }

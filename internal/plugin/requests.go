@@ -68,7 +68,7 @@ func ConditionProgress(condition cephv1.ConditionType) ProgressFunc {
 
 // ComponentProgress reports the message of a component.
 func ComponentProgress(name string) ProgressFunc {
-	return func(c *cephv1.CephCluster) string { return c.Status.Components[name].Text() }
+	return func(c *cephv1.CephCluster) string { return DescribeProblems(c, name) }
 }
 
 // AwaitOperator prints the operator's progress until done returns true or an error. It reads the latest CephCluster
@@ -89,8 +89,9 @@ func (p *Plugin) AwaitOperator(ctx context.Context, c *cephv1.CephCluster, progr
 // WarnOfKeys prints a warning if the operator reports a problem with the encryption keys. Call it before a step that
 // stops OSDs or leads to a reboot, because an encrypted OSD needs its key to start again.
 func (p *Plugin) WarnOfKeys(c *cephv1.CephCluster) {
-	if keys := c.Status.Components[names.ComponentEncryption]; keys.State == cephv1.ComponentBlocked {
-		p.Progress("Warning: an encrypted OSD cannot start again without its key, and the operator reports: %s", keys.Text())
+	if c.Status.Components[names.ComponentEncryption].State == cephv1.ComponentBlocked {
+		p.Progress("Warning: an encrypted OSD cannot start again without its key, and the operator reports: %s",
+			DescribeProblems(c, names.ComponentEncryption))
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 // envHealthDir names a directory in which TestAdviceWorks saves `ceph health detail` of each fault,
-// for internal/ceph/health/testdata.
+// for internal/health/testdata.
 const envHealthDir = "CASTELLAN_E2E_HEALTH_DIR"
 
 // diagnosisLimit is the time from causing a fault to the answer that names it.

@@ -146,9 +146,9 @@ func TestFilesystemLifecycle(t *testing.T) {
 	before := f.kubectl(t, uids...)
 	f.kubectl(t, "delete", "cephfs", f.name, "--cascade=foreground", "--wait=false")
 	blockingPVC := "PVC " + pvc.Namespace + "/" + pvc.Name
-	f.awaitBlocked(t, blockingPVC, "; 1 subvolume(s)", "file /home", "snapshot /.snap/monday", "mounted client")
+	f.awaitBlocked(t, blockingPVC, "for 1 subvolume(s)", "file /home", "snapshot /.snap/monday", "mounted client")
 	f.kubectl(t, "patch", "cephfs", f.name, "--type=merge", "-p", `{"spec":{"preserveFilesystemOnDelete":true}}`)
-	f.awaitBlocked(t, blockingPVC, "mounted client", "reclaim policy Retain; then delete")
+	f.awaitBlocked(t, blockingPVC, "mounted client", "reclaim policy Retain; delete them")
 	if after := f.kubectl(t, uids...); after != before {
 		t.Errorf("the blocked deletion replaced the Deployments %q by %q", before, after)
 	}

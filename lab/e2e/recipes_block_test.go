@@ -245,7 +245,7 @@ func moveBlockVolume(r *reader) {
 	r.run(stopApp)
 	r.apply(r.blockPVC("name: data", "name: data-new", "ceph-block", "shop", "1Gi", "16Mi"))
 	r.apply(r.block("kind: Pod"))
-	r.why("-n shop pod/copy", "volume is probably full.*raise")
+	r.why("-n shop pod/copy", "volume is probably full")
 	r.run("kubectl -n shop delete pod copy")
 	r.apply(r.blockPVC("name: data", "name: data-new", "ceph-block", "shop"))
 	r.await("kubectl -n shop get pvc data-new -o jsonpath='{.status.conditions[*].type}'", "FileSystemResizePending")

@@ -36,7 +36,7 @@ func TestSharedPools(t *testing.T) {
 	store.apply(storeOn("shared-data"))
 
 	store.kubectl("delete", "--wait=false")
-	store.expect("DeletionIsBlocked", "CephObjectStoreUser rook-ceph/ann; bucket photos")
+	store.expect("DeletionIsBlocked", "CephObjectStoreUser rook-ceph/ann", "bucket photos")
 	c.toolboxScript(t, s3+"s3 $bucket/cat; s3 -X DELETE $bucket/cat; s3 -X DELETE $bucket", "precious")
 	user.delete()
 	store.delete()

@@ -12,6 +12,8 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
 )
@@ -136,4 +138,9 @@ func TestAdoptedDaemonsReturnToAFencedNode(t *testing.T) {
 	if !fenced || len(s.ceph.RunningOSDs()) < 6 || len(s.ceph.RunningMons()) < 3 {
 		t.Errorf("want three mons and six OSDs beside a fence: %s", s.describeLoss())
 	}
+}
+
+// reportOf returns the problems of a component with their remedies, in one line.
+func reportOf(cl *cephv1.CephCluster, component string) string {
+	return kit.Describe(kube.ProblemsOf(cl, component)...)
 }

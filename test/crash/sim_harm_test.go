@@ -98,7 +98,7 @@ func (s *simulation) statusOf(subject string) string {
 			}
 		}
 	default:
-		text.WriteString(cl.Status.Components[subject].Text())
+		text.WriteString(reportOf(cl, subject))
 	}
 	return text.String()
 }

@@ -114,7 +114,7 @@ func (s *simulation) checkCRUSHHosts(mayBeReported bool) error {
 			in := slices.ContainsFunc(tree.Nodes, func(n cephosd.Node) bool { return n.ID == other.id && n.Reweight > 0 })
 			return other.id != o.id && spec.HostOf(other.Deployment) == node && in
 		})
-		awaitsRestart := regexp.MustCompile(regexp.QuoteMeta(name) + `\b`).MatchString(cl.Status.Components[names.ComponentOSD].Text())
+		awaitsRestart := regexp.MustCompile(regexp.QuoteMeta(name) + `\b`).MatchString(reportOf(cl, names.ComponentOSD))
 		if !s.excused(crushHostUnsafe.when(mayBeReported && awaitsRestart && !hasNeighbor)) {
 			return fmt.Errorf("rule crush-host: %s runs on %s and is in CRUSH host %s\n%s", name, node, buckets[name], s.conditions())
 		}

@@ -448,7 +448,7 @@ func (v survey) otherMgrHasNoNode(p *corev1.Pod) bool {
 		return false
 	}
 	usable := slices.DeleteFunc(v.nodes(), func(node string) bool { return !v.takesPods(node) })
-	advised := len(v.unschedulable) == 0 || strings.Contains(v.cluster.Status.Components[names.ComponentMgr].Text(), "uncordon")
+	advised := len(v.unschedulable) == 0 || strings.Contains(reportOf(v.cluster, names.ComponentMgr), "uncordon")
 	return len(usable) < v.cluster.Spec.Mgr.Count && advised
 }
 

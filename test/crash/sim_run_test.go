@@ -798,7 +798,7 @@ func (s *simulation) conditions() string {
 	if cl, err := s.getCluster(s.ctx); err == nil {
 		for _, name := range names.Components() {
 			if c := cl.Status.Components[name]; c.Unfinished() {
-				fmt.Fprintf(&b, "component %s: %s: %s\n", name, c.Reason, c.Text())
+				fmt.Fprintf(&b, "component %s: %s: %s\n", name, c.Reason, reportOf(cl, name))
 			}
 		}
 	}
@@ -843,7 +843,7 @@ func (s *simulation) healthy() error {
 	if cl.DeletionTimestamp != nil { // its phase says nothing about the daemons
 		for _, name := range []string{names.ComponentMon, names.ComponentMgr, names.ComponentOSD} {
 			c := cl.Status.Components[name]
-			expect(!c.Unfinished(), "%s: %s", name, c.Text())
+			expect(!c.Unfinished(), "%s: %s", name, reportOf(cl, name))
 		}
 	}
 	expect(statustest.Find(cl, names.ConditionMonMoveHeld) == nil, "a mon does not move")

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -85,9 +86,9 @@ func TestPodStatusWritesNoRemedy(t *testing.T) {
 		w.settle()
 
 		w.checkRemedies("cluster")
-		for _, c := range w.cluster().Status.Conditions {
-			if strings.Contains(c.Message, "(remedy: kubectl apply") {
-				t.Errorf("condition %s has the node's remedy: %s", c.Type, c.Message)
+		for _, problem := range kube.Problems(w.cluster()) {
+			if strings.Contains(problem.Hint(), "kubectl apply") {
+				t.Errorf("%s has the node's remedy: %s", problem.Type, problem.Hint())
 			}
 		}
 	}
@@ -127,12 +128,12 @@ func TestNodeReportWritesNoRemedy(t *testing.T) {
 		w.settle()
 
 		w.checkRemedies("cluster", "node/n1")
-		for _, r := range plugin.Reports(w.cluster()) {
-			if strings.Contains(r.Hint, "tenant.example") {
-				t.Errorf("%s has the node's text in its remedy: %s", r.Source, r.Hint)
+		for _, r := range kube.Problems(w.cluster()) {
+			if strings.Contains(r.Hint(), "tenant.example") {
+				t.Errorf("%s has the node's text in its remedy: %s", r.Type, r.Hint())
 			}
 		}
-		if plugin.FindReport(w.cluster(), names.ConditionDiskSwapped) == nil {
+		if len(plugin.ProblemsOf(w.cluster(), names.ConditionDiskSwapped)) == 0 {
 			t.Error("want the operator to have read the forged report")
 		}
 	}

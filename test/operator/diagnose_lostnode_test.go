@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
@@ -55,10 +56,10 @@ func TestWhyNamesTheLostNode(t *testing.T) {
   spec: {nodeName: n1, volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}`, `{"phase":"Pending"}`)
 
 	// report writes the status that the operator gives a node that it lost five hours ago.
-	report := func(state cephv1.LostNodeState, hint string) {
+	report := func(state cephv1.LostNodeState, remedy advice.Remedy) {
 		cl := w.cluster()
 		since := metav1.NewTime(w.plugin.Now().Add(-5 * time.Hour))
-		cl.Status.LostNodes = []cephv1.LostNode{{Name: "worker", State: state, Since: since, Message: "message", Hint: hint}}
+		cl.Status.LostNodes = []cephv1.LostNode{{Name: "worker", State: state, Since: since, Message: "message", Remedy: remedy}}
 		if cephv1.FindCondition(cl.Status.Conditions, "NodeLost") == nil {
 			cl.Status.Conditions = append(cl.Status.Conditions, cephv1.Condition{Type: "NodeLost", Status: "True", Message: "summary"})
 		}
@@ -66,7 +67,7 @@ func TestWhyNamesTheLostNode(t *testing.T) {
 	}
 
 	// The Node does not exist.
-	w.why("pvc/data", stillAttached+"the node is deleted* => "+command)
+	w.why("pvc/data", stillAttached+"the node is deleted* => *"+command)
 
 	// The Node exists, and is not ready.
 	w.createWithStatus(worker, `{"conditions":[{"type":"Ready","status":"Unknown"}]}`)
@@ -94,7 +95,7 @@ func TestWhyNamesTheLostNode(t *testing.T) {
 	w.why("pv/rbd", "ok")
 	w.why("pod/old", "ok")
 
-	report(cephv1.NodeBlocklisted, "hint")
+	report(cephv1.NodeBlocklisted, advice.Do("hint"))
 	w.why("pvc/data", stillAttached+"the node is Blocklisted for 5h: message => hint")
 	for _, subject := range []string{"pod/old", "node/worker", "cluster"} {
 		w.why(subject, "problem|Node worker: Blocklisted for 5h: message => hint")
@@ -103,11 +104,11 @@ func TestWhyNamesTheLostNode(t *testing.T) {
 	w.health(why.Problem)
 
 	w.must(w.client.Delete(t.Context(), w.parse(worker)[0]))
-	report(cephv1.NodeLost, "")
+	report(cephv1.NodeLost, nil)
 	w.why("pod/new", stillAttached+"the node is Lost for 5h: message => *"+command)
 	w.health(why.Problem)
 
-	report(cephv1.NodeFenced, "")
+	report(cephv1.NodeFenced, nil)
 	w.why("node/worker", "problem|Node worker: Fenced for 5h: message => ")
 	w.health(why.Problem)
 

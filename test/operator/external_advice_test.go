@@ -109,7 +109,7 @@ func TestAdviceIsForAConsumer(t *testing.T) {
 		},
 		"a key that cannot be compared": {
 			fault:   func(w *world, _ *externalFixture) { w.createImportedClass("pool: replicapool") },
-			subject: "sc/ceph", want: []string{"unknown  Secret rook-ceph/" + rook.ImportedNodeSecret, "kubectl castellan verify tries it"},
+			subject: "sc/ceph", want: []string{"unknown  Secret rook-ceph/" + rook.ImportedNodeSecret, "`kubectl castellan verify` tries it"},
 		},
 		"a deleted namespace": {
 			fault: func(w *world, _ *externalFixture) {

@@ -41,7 +41,8 @@ func TestWhyBlamesTheMasterZone(t *testing.T) {
 	const ready = `{"type":"Ready","status":"True","observedGeneration":1}`
 	w := newWorld(t)
 	w.createWithStatus(`{apiVersion: ceph.rook.io/v1, kind: CephObjectZone, metadata: {name: west, namespace: rook-ceph}}`,
-		`{"conditions":[`+ready+`,{"type":"Synced","status":"False","reason":"MasterZoneUnreachable","message":"no answer (remedy: bring it back)"}]}`)
+		`{"conditions":[`+ready+`,{"type":"Synced","status":"False","reason":"MasterZoneUnreachable","message":"no answer (remedy: bring it back)"}],
+		"problems":[{"type":"Synced","reason":"MasterZoneUnreachable","severity":"Blocked","message":"no answer","remedy":[{"text":"bring it back"}]}]}`)
 	w.createWithStatus(`{apiVersion: ceph.rook.io/v1, kind: CephObjectStore, metadata: {name: west, namespace: rook-ceph}, spec: {zone: {name: west}}}`,
 		`{"conditions":[`+ready+`]}`)
 	w.createWithStatus(`{apiVersion: ceph.rook.io/v1, kind: CephObjectStoreUser, metadata: {name: new, namespace: rook-ceph}, spec: {store: west}}`,

@@ -180,7 +180,7 @@ func (env *testEnv) statusText(ctx context.Context) string {
 		out += fmt.Sprintf("%s=%s %s: %s\n", c.Type, c.Status, c.Reason, c.Message)
 	}
 	for name, c := range cl.Status.Components {
-		out += fmt.Sprintf("%s=%s %s: %s\n", name, c.State, c.Reason, c.Text())
+		out += fmt.Sprintf("%s=%s %s: %s (%s; %s)\n", name, c.State, c.Reason, c.Message, c.Hint, c.Also)
 	}
 	return out
 }

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
@@ -80,17 +81,16 @@ func refusedRequests() map[string][]func(*check.Request) {
 		})},
 		spec.InsufficientCapacity: {
 			func(r *check.Request) {
-				r.Room = "only 2 are left"
-				r.Hint = "add a host"
+				r.NoRoom = &cephv1.Problem{Message: "only 2 are left", Remedy: advice.Do("add a host")}
 				r.DeviceWorks = true
 			},
 			metadata(func(r *check.Request) {
-				r.Room = "only 2 are left"
+				r.NoRoom = &cephv1.Problem{Message: "only 2 are left"}
 				r.DeviceWorks = true
 			}),
 		},
 		"DataAtRisk": {func(r *check.Request) {
-			r.Room = "only 2 are left"
+			r.NoRoom = &cephv1.Problem{Message: "only 2 are left"}
 			r.Needed = "1 of the 8 PGs"
 		}},
 	}

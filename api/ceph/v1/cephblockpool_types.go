@@ -105,6 +105,11 @@ type CephBlockPoolStatus struct {
 	// Conditions report progress, blockers and errors.
 	// +optional
 	Conditions []Condition `json:"conditions,omitempty"`
+
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []Problem `json:"problems,omitempty"`
 }
 
 // PeerTokenCephxStatus is the state of the cephx key inside a bootstrap peer

@@ -139,6 +139,11 @@ type CephBlockPoolRadosNamespaceStatus struct {
 	// Conditions report progress, blockers and errors.
 	// +optional
 	Conditions []Condition `json:"conditions,omitempty"`
+
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []Problem `json:"problems,omitempty"`
 }
 
 // NameOrImplicit returns spec.name, or metadata.name if that is unset. Unlike RadosNamespace, it returns

@@ -146,6 +146,11 @@ type BucketTopicStatus struct {
 	Secrets []SecretReference `json:"secrets,omitempty"`
 	// Conditions provide details about the phase.
 	Conditions []Condition `json:"conditions,omitempty"`
+
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []Problem `json:"problems,omitempty"`
 }
 
 func init() {

@@ -97,6 +97,11 @@ type CephClientStatus struct {
 	// Conditions report progress, blockers and errors.
 	// +optional
 	Conditions []Condition `json:"conditions,omitempty"`
+
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []Problem `json:"problems,omitempty"`
 }
 
 // clientSecretPrefix is the prefix of a client's default Secret name.

@@ -1,10 +1,6 @@
 package v1
 
-import (
-	"strings"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-)
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 // ComponentState says whether a component has reached the spec.
 type ComponentState string
@@ -19,6 +15,7 @@ const (
 )
 
 // ComponentStatus is the result of the latest reconcile of one part of a cluster, such as its mons.
+// Its texts are derived from the entries of status.problems that have its name as their type.
 type ComponentStatus struct {
 	// State is Ready, Waiting or Blocked.
 	State ComponentState `json:"state,omitempty"`
@@ -48,23 +45,6 @@ type ComponentStatus struct {
 // Unfinished reports whether the component has reported anything other than Ready.
 func (c ComponentStatus) Unfinished() bool {
 	return c.State == ComponentWaiting || c.State == ComponentBlocked
-}
-
-// Problem returns the message. It puts the name of the object in front, unless the message already contains it.
-func (c ComponentStatus) Problem() string {
-	if strings.Contains(c.Message, c.Object) {
-		return c.Message
-	}
-	return c.Object + ": " + c.Message
-}
-
-// Text returns the problem, the hint and the other waits in one line.
-func (c ComponentStatus) Text() string {
-	text := WithHint(c.Problem(), c.Hint)
-	if c.Also != "" {
-		text += alsoMarker + withoutMarkers(c.Also)
-	}
-	return text
 }
 
 // SeenUnset records which destructive settings the operator has observed unset at least once.

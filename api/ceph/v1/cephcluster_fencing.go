@@ -39,7 +39,9 @@ type LostNode struct {
 	Reason string `json:"reason,omitempty"`
 	// Message describes the reason.
 	Message string `json:"message,omitempty"`
-	// Hint is what a person can do, if anything.
+	// Remedy is what a person can do, if anything.
+	Remedy []Step `json:"remedy,omitempty"`
+	// Hint is the remedy in one line.
 	Hint string `json:"hint,omitempty"`
 	// Addresses are the node's IP addresses as Ceph sees them. Unless the state is Lost, they are the blocklisted ones.
 	Addresses []string `json:"addresses,omitempty"`

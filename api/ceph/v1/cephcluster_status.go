@@ -33,6 +33,11 @@ type ClusterStatus struct {
 	Message string `json:"message,omitempty"`
 	// Conditions provide details about the phase.
 	Conditions []Condition `json:"conditions,omitempty"`
+
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []Problem `json:"problems,omitempty"`
 	// ObservedGeneration is the last metadata.generation that was fully reconciled.
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 	// BlockedBy lists what the cluster is waiting for, one entry per subject, most urgent first.
@@ -282,6 +287,8 @@ type OSDReplacement struct {
 	Since metav1.Time `json:"since,omitempty"`
 	// WaitingFor specifies what must happen before the next phase, and who does it.
 	WaitingFor string `json:"waitingFor,omitempty"`
+	// Remedy is what a person can do about that, if anything.
+	Remedy []Step `json:"remedy,omitempty"`
 	// Reason is WaitingFor as one CamelCase word, such as Draining or PGsNotClean.
 	Reason string `json:"reason,omitempty"`
 	// Disk is the disk to pull.

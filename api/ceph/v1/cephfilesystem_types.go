@@ -249,6 +249,11 @@ type CephFilesystemStatus struct {
 	// +optional
 	Conditions []Condition `json:"conditions,omitempty"`
 
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []Problem `json:"problems,omitempty"`
+
 	// ObservedGeneration is the generation of the spec that this status describes.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`

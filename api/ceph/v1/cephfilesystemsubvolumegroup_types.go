@@ -143,6 +143,11 @@ type CephFilesystemSubVolumeGroupStatus struct {
 	// Conditions report progress, blockers and errors.
 	// +optional
 	Conditions []Condition `json:"conditions,omitempty"`
+
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []Problem `json:"problems,omitempty"`
 }
 
 // GroupName returns the name of the group in Ceph: spec.name when it is set, the object's name

@@ -201,6 +201,11 @@ type ObjectStoreStatus struct {
 	Info map[string]string `json:"info,omitempty"`
 	// Conditions provide details about the phase.
 	Conditions []Condition `json:"conditions,omitempty"`
+
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []Problem `json:"problems,omitempty"`
 	// ObservedGeneration is the last metadata.generation that was fully reconciled.
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 	// Cephx describes the keys of the gateways.

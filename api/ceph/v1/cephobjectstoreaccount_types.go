@@ -102,6 +102,11 @@ type ObjectStoreAccountStatus struct {
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 	// Conditions provide details about the phase.
 	Conditions []Condition `json:"conditions,omitempty"`
+
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []Problem `json:"problems,omitempty"`
 }
 
 // EffectiveName returns the name of the account in Ceph.

@@ -224,6 +224,11 @@ type ObjectStoreUserStatus struct {
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 	// Conditions provide details about the phase.
 	Conditions []Condition `json:"conditions,omitempty"`
+
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []Problem `json:"problems,omitempty"`
 }
 
 // SecretReference identifies a specific version of a Secret.

@@ -1,6 +1,10 @@
 package v1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+)
 
 // CommonStatus is what every kind of this group reports in the same way.
 type CommonStatus struct {
@@ -18,6 +22,11 @@ type CommonStatus struct {
 	// +patchMergeKey=type
 	// +patchStrategy=merge
 	Conditions []metav1.Condition `json:"conditions,omitempty" patchStrategy:"merge" patchMergeKey:"type"`
+
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []cephv1.Problem `json:"problems,omitempty"`
 }
 
 // PodCount compares the pods that should run with those that do.

@@ -6,6 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
 // ObjectBucketPhase is the lifecycle phase of a bucket.
@@ -128,6 +130,11 @@ type ObjectBucketStatus struct {
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []cephv1.Problem `json:"problems,omitempty"`
 }
 
 // ObjectBucket is a bucket that was created for a claim. The operator creates and removes it.

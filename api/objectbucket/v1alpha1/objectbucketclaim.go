@@ -1,6 +1,10 @@
 package v1alpha1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+)
 
 // Finalizer is set on bucket claims, buckets, and a claim's ConfigMap and Secret, so that the
 // bucket is released before the claim is removed.
@@ -69,6 +73,11 @@ type ObjectBucketClaimStatus struct {
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+
+	// Problems lists what is wrong or unfinished, with the remedies. The conditions say the same in text.
+	// +optional
+	// +listType=atomic
+	Problems []cephv1.Problem `json:"problems,omitempty"`
 }
 
 // ObjectBucketClaim requests a bucket. Once it is Bound, a ConfigMap and Secret of the same name

@@ -6,6 +6,7 @@
 # CEPH_INTERFACES stands for the network interfaces that Ceph uses, by instance and device.
 #
 # Each alert needs a "remedy", which follows the summary in its description, and an entry in docs/operations/alerts.md.
+# One with "check" has the remedy of its first code instead, from check-remedies.yaml.
 # In the texts, <plugin> stands for the plugin's command, <docs> for the address of the docs, and <node> for a node exporter's node.
 #
 # Ceph's metrics for health checks name no object. "names" adds them to the summary, with an optional title, from an expression
@@ -40,7 +41,6 @@ cluster:
     for: 1m
     critical: true
     summary: A daemon crashed and its report is not archived
-    remedy: Find the daemon with <plugin> ceph crash ls-new. Once it runs again, run <plugin> ceph crash archive-all
   CephSlowOps:
     expr: "max by (TARGET) (ceph_healthcheck_slow_ops{}) > 0"
     for: 30s
@@ -90,17 +90,14 @@ mon:
     for: 1m
     critical: true
     summary: A mon's filesystem is almost full
-    remedy: Find the mon with <plugin> ceph health detail, and free space in dataDirHostPath on its node or expand its PVC
   CephMonDiskspaceLow:
     check: MON_DISK_LOW
     for: 5m
     summary: A mon's filesystem is filling up
-    remedy: Find the mon with <plugin> ceph health detail, and remove old logs and images from its node
   CephMonClockSkew:
     check: MON_CLOCK_SKEW
     for: 1m
     summary: The clocks of the mons' nodes disagree
-    remedy: Find the mon with <plugin> ceph time-sync-status, and repair time synchronization on its node
 mgr:
   CephMgrModuleCrash:
     oid: "6.1"
@@ -108,7 +105,6 @@ mgr:
     for: 5m
     critical: true
     summary: A mgr module crashed
-    remedy: Find the module with <plugin> ceph crash ls-new, and restart it with <plugin> ceph mgr fail
   CephMgrPrometheusModuleInactive:
     oid: "6.2"
     expr: 'max(up{job="rook-ceph-mgr"}) == 0'
@@ -159,14 +155,12 @@ osd:
     for: 5m
     summary: All OSDs of a host are down
     names: *downOSDs
-    remedy: "Start the node, or replace it if it is gone for good: <docs>operations/node-replacement.md"
   CephOSDDown:
     oid: "4.2"
     check: OSD_DOWN
     for: 5m
     summary: An OSD is down
     names: *downOSDs
-    remedy: "Find out whether the node, pod or disk has failed: <docs>operations/troubleshooting.md#an-osd-is-down"
   CephOSDNearFull:
     oid: "4.3"
     check: OSD_NEARFULL
@@ -177,7 +171,6 @@ osd:
       daemons: >-
         max by (ceph_daemon) (ceph_osd_stat_bytes_used{} / (ceph_osd_stat_bytes{} > 0))
         >= 0.98 * scalar(max(max by (ceph_daemon) (ceph_osd_stat_bytes_used{} / (ceph_osd_stat_bytes{} > 0))))
-    remedy: "Add a disk, or free space: <docs>guides/reclaim-space.md"
   CephOSDFull:
     oid: "4.6"
     check: OSD_FULL
@@ -185,38 +178,31 @@ osd:
     critical: true
     summary: A full OSD blocks writes
     names: *fullestOSDs
-    remedy: "Add a disk, or make room to delete: <docs>guides/reclaim-space.md#the-cluster-is-full"
   CephOSDBackfillFull:
     check: OSD_BACKFILLFULL
     for: 1m
     summary: An OSD is too full to accept backfill
     names: *fullestOSDs
-    remedy: "Add a disk, or free space: <docs>guides/reclaim-space.md"
   CephOSDTooManyRepairs:
     check: OSD_TOO_MANY_REPAIRS
     for: 30s
     summary: An OSD has repaired many failed reads
-    remedy: Find the OSD with <plugin> ceph health detail, and replace its disk with <plugin> osd replace ID
   CephOSDTimeoutsPublicNetwork:
     check: OSD_SLOW_PING_TIME_FRONT
     for: 1m
     summary: OSD heartbeats are slow on the public network
-    remedy: Find the slow OSDs with <plugin> ceph health detail, and check the link and MTU of the node that they share
   CephOSDTimeoutsClusterNetwork:
     check: OSD_SLOW_PING_TIME_BACK
     for: 1m
     summary: OSD heartbeats are slow on the cluster network
-    remedy: Find the slow OSDs with <plugin> ceph health detail, and check the replication link and MTU of the node that they share
   CephOSDInternalDiskSizeMismatch:
     check: BLUESTORE_DISK_SIZE_MISMATCH
     for: 1m
     summary: An OSD's recorded size differs from its device
-    remedy: Find the OSD with <plugin> ceph health detail, and rebuild it with <plugin> osd replace ID
   CephOSDReadErrors:
     check: BLUESTORE_SPURIOUS_READ_ERRORS
     for: 30s
     summary: An OSD's reads succeed only when retried
-    remedy: Find the OSD with <plugin> ceph health detail, and check its node's kernel log for memory pressure and disk errors
   CephOSDFlapping:
     oid: "4.4"
     # An OSD that its peers cannot reach is down for only seconds at a time, which most scrapes miss.
@@ -249,45 +235,38 @@ mds:
     for: 1m
     critical: true
     summary: A filesystem has damaged metadata
-    remedy: Find the filesystem with <plugin> ceph fs status, and back up what is readable before any repair
   CephFilesystemOffline:
     oid: "5.3"
     check: MDS_ALL_DOWN
     for: 1m
     critical: true
     summary: A filesystem has no active MDS
-    remedy: Find the filesystem with <plugin> ceph fs status, and what stops its MDS with <plugin> why cephfilesystem/NAME
   CephFilesystemDegraded:
     oid: "5.4"
     check: FS_DEGRADED
     for: 1m
     critical: true
     summary: An MDS rank has failed or is recovering
-    remedy: Watch <plugin> ceph fs status, and do not restart an MDS that replays its journal
   CephFilesystemFailureNoStandby:
     oid: "5.5"
     check: FS_WITH_FAILED_MDS
     for: 1m
     critical: true
     summary: No standby can replace a failed MDS
-    remedy: Find the filesystem with <plugin> ceph fs status, and what stops its MDS with <plugin> why cephfilesystem/NAME
   CephFilesystemReadOnly:
     oid: "5.2"
     check: MDS_READ_ONLY|MDS_HEALTH_READ_ONLY
     for: 1m
     critical: true
     summary: A filesystem has become read-only
-    remedy: Find the MDS with <plugin> ceph health detail, fix the write error in its log, and run <plugin> ceph mds fail NAME
   CephFilesystemMDSRanksLow:
     check: MDS_UP_LESS_THAN_MAX
     for: 1m
     summary: A filesystem has fewer active ranks than configured
-    remedy: Find the filesystem with <plugin> ceph fs status, and start its missing MDS or lower metadataServer.activeCount
   CephFilesystemInsufficientStandby:
     check: MDS_INSUFFICIENT_STANDBY
     for: 1m
     summary: A filesystem has too few standbys
-    remedy: Find the filesystem with <plugin> ceph fs status, and let its metadataServer.placement allow a node for each MDS
 pgs:
   # A PG that loses all its OSDs at once stays "active", and becomes "stale".
   CephPGsInactive:
@@ -316,7 +295,6 @@ pgs:
     names:
       title: pools
       pools: ceph_pg_inconsistent{} > 0
-    remedy: "Find the PG with <plugin> ceph health detail, and repair it if its other copies are intact: <docs>operations/alerts.md#cephpgsdamaged"
   CephPGRecoveryAtRisk:
     oid: "7.5"
     check: PG_RECOVERY_FULL
@@ -324,7 +302,6 @@ pgs:
     critical: true
     summary: Full OSDs block recovery
     names: *fullestOSDs
-    remedy: "Add a disk, or free space: <docs>guides/reclaim-space.md"
   CephPGBackfillAtRisk:
     oid: "7.6"
     check: PG_BACKFILL_FULL
@@ -332,7 +309,6 @@ pgs:
     critical: true
     summary: Full OSDs block backfill
     names: *fullestOSDs
-    remedy: "Add a disk, or free space: <docs>guides/reclaim-space.md"
   CephPGUnavailableBlockingIO:
     oid: "7.3"
     expr: max by (name, TARGET) (ceph_health_detail{name="PG_AVAILABILITY"}) == 1 unless on () max(ceph_health_detail{name="OSD_DOWN"}) == 1
@@ -347,17 +323,14 @@ pgs:
     check: PG_NOT_SCRUBBED
     for: 5m
     summary: Scrubs are overdue
-    remedy: Once recovery has ended, allow scrubs with <plugin> ceph osd unset noscrub
   CephPGNotDeepScrubbed:
     check: PG_NOT_DEEP_SCRUBBED
     for: 5m
     summary: Deep scrubs are overdue
-    remedy: Unset the flag nodeep-scrub if it is set. Otherwise raise osd_deep_scrub_interval in spec.cephConfig
   CephPGsHighPerOSD:
     check: TOO_MANY_PGS
     for: 1m
     summary: The OSDs hold too many PGs
-    remedy: "Lower the PG count of pools with little data, or add OSDs: <docs>reference/pools.md#placement-groups"
 pools:
   CephPoolGrowthWarning:
     oid: "9.2"
@@ -374,7 +347,6 @@ pools:
     check: POOL_BACKFILLFULL
     summary: A pool is too full for backfill
     names: *fullestOSDs
-    remedy: "Add a disk, or free space: <docs>guides/reclaim-space.md"
   CephPoolFull:
     oid: "9.1"
     check: POOL_FULL
@@ -385,13 +357,11 @@ pools:
       title: fullest
       pools: >-
         topk(1, max by (pool_id) (ceph_pool_stored{} / (ceph_pool_quota_bytes{} > 0) > ceph_pool_percent_used{} or ceph_pool_percent_used{}))
-    remedy: "Raise the pool's quota if it has reached it. Otherwise add a disk, or make room to delete: <docs>guides/reclaim-space.md#the-cluster-is-full"
   CephPoolNearFull:
     check: POOL_NEAR_FULL|POOL_NEARFULL
     for: 5m
     summary: A pool is nearly full
     names: *fullestPool
-    remedy: "Raise the pool's quota if it is near it. Otherwise add a disk, or free space: <docs>guides/reclaim-space.md"
 nodes:
   CephNodeRootFilesystemFull:
     oid: "8.1"

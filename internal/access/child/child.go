@@ -13,7 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
@@ -274,8 +273,7 @@ func awaitCeph(cluster access.Cluster, err error) error {
 	if !ceph.Unreachable(err) {
 		return err
 	}
-	return kit.Waiting(kit.Wait{Reason: ReasonUnreachable, Message: "Ceph does not answer: " + err.Error(), For: 5 * time.Second,
-		Hint: "run kubectl castellan -n " + cluster.Pods.Namespace + " why cluster if this lasts"})
+	return kit.Waiting(kit.Wait{Reason: ReasonUnreachable, Message: "Ceph does not answer: " + err.Error(), For: 5 * time.Second})
 }
 
 // Plan implements kit.Controller.
@@ -294,7 +292,7 @@ func (b base[T, S]) Plan(obj T, current state[S]) kit.Plan {
 	}
 
 	if !b.secondary {
-		plan.Conditions = joinIgnoredSettings(append(plan.Conditions, ignoredSettings(obj)))
+		plan.Conditions = withIgnoredSettings(plan.Conditions, obj)
 	}
 	if !b.secondary && !deleting(obj) && plan.Wait == nil {
 		plan.Wait = awaitMirroring(obj)
@@ -304,33 +302,23 @@ func (b base[T, S]) Plan(obj T, current state[S]) kit.Plan {
 	return plan
 }
 
-// ignoredSettings returns the condition that lists the fields without effect, which is absent if there are none.
-func ignoredSettings(obj kit.Object) kit.Condition {
-	c := kit.Condition{Type: names.ConditionSettingsIgnored}
-	if fields := unhandled.OfChild(obj); len(fields) > 0 {
-		c.Status = metav1.ConditionTrue
-		c.Reason = "NoEffect"
-		c.Message = unhandled.Join(fields)
-	}
-	return c
-}
-
-// joinIgnoredSettings replaces all SettingsIgnored conditions by one with all their messages and the first reason. A kind and
+// withIgnoredSettings replaces all SettingsIgnored conditions by one, and adds the fields of obj that have no effect. A kind and
 // its pools report separately, and kit would keep only the last condition of a type.
-func joinIgnoredSettings(conditions []kit.Condition) []kit.Condition {
+func withIgnoredSettings(conditions []kit.Condition, obj kit.Object) []kit.Condition {
 	var others []kit.Condition
-	joined := kit.Condition{Type: names.ConditionSettingsIgnored}
+	var ignored []cephv1.Problem
 	for _, c := range conditions {
-		switch {
-		case c.Type != names.ConditionSettingsIgnored:
+		if c.Type == names.ConditionSettingsIgnored {
+			ignored = append(ignored, c.Problems...)
+		} else {
 			others = append(others, c)
-		case joined.Status == "": // nothing is ignored so far: an empty status stands for an absent condition
-			joined = c
-		case c.Status != "":
-			joined.Message = strings.TrimSuffix(joined.Message, ".") + "; " + c.Message
 		}
 	}
-	return append(others, joined)
+
+	if fields := unhandled.OfChild(obj); len(fields) > 0 {
+		ignored = append(ignored, cephv1.Problem{Reason: "NoEffect", Severity: cephv1.Warning, Message: unhandled.Join(fields)})
+	}
+	return append(others, kit.Reporting(names.ConditionSettingsIgnored, ignored...))
 }
 
 // Teardown implements kit.Controller.

@@ -47,7 +47,8 @@ func Rival(ctx context.Context, from client.Reader, obj kit.Object) (name string
 // the name may become free.
 func Conflict(field, format string, args ...any) kit.Plan {
 	return kit.Plan{Wait: &kit.Wait{
-		Reason: ReasonConflict, Message: field + ": " + fmt.Sprintf(format, args...), Blocked: true, Refused: true, For: 10 * time.Second,
+		Reason: ReasonConflict, Severity: cephv1.Blocked, Refused: true, For: 10 * time.Second,
+		Message: field + ": " + fmt.Sprintf(format, args...),
 	}}
 }
 

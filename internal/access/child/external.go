@@ -2,6 +2,7 @@ package child
 
 import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -32,7 +33,8 @@ func KeptByProvider(what string) kit.Event {
 // because the operator has not created it.
 func ProvidersUser(field, user string) *kit.Wait {
 	w := Conflict(field, "the external cluster already has the user %s, which was not created for this resource", user).Wait
-	w.Hint = "use another name if the kind allows that; if an earlier installation has left the user, ask the provider's administrator to remove it"
+	w.Remedy = advice.Do("use another name if the kind allows that").
+		Then("if an earlier installation has left the user, ask the provider's administrator to remove it")
 	return w
 }
 

@@ -1,6 +1,7 @@
 package child
 
 import (
+	"reflect"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -54,23 +56,22 @@ func awaitMirroring(obj kit.Object) *kit.Wait {
 	if notYetObserved {
 		return &kit.Wait{Reason: kit.ReasonInProgress, Message: "spec.mirroring is being applied", For: 5 * time.Second}
 	}
-	if slices.Contains(refusals, string(condition.Reason)) {
-		message, hint := cephv1.SplitHint(condition.Message)
-		return &kit.Wait{Reason: string(condition.Reason), Message: message, Hint: hint, Blocked: true, Refused: true, For: pollBlocked}
+	if !slices.Contains(refusals, string(condition.Reason)) {
+		return nil
 	}
-	return nil
+
+	var plan kit.Plan
+	for _, problem := range kube.ProblemsOf(obj, names.ConditionMirroringReady) {
+		wait := Blocked(problem.Reason, problem.Message, problem.Remedy)
+		wait.Refused = true
+		plan.Await(wait)
+	}
+	return plan.Wait
 }
 
 // mirroringChanged accepts the updates that change the result of awaitMirroring.
 func mirroringChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		return !sameWait(awaitMirroring(e.ObjectOld), awaitMirroring(e.ObjectNew))
+		return !reflect.DeepEqual(awaitMirroring(e.ObjectOld), awaitMirroring(e.ObjectNew))
 	}}
-}
-
-func sameWait(before, after *kit.Wait) bool {
-	if before == nil || after == nil {
-		return before == after
-	}
-	return *before == *after
 }

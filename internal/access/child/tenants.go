@@ -6,6 +6,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
@@ -61,8 +62,8 @@ func Blocks(obj kit.Object) (store kit.Key, ok bool) {
 // AwaitAllowed returns a wait that names field, unless the store allows the users and topics of namespace.
 func AwaitAllowed(store *cephv1.CephObjectStore, namespace, field string) error {
 	if err := refusal.Namespace(store, namespace, field); err != nil {
-		hint := "have the store's administrator add " + namespace + " to that list"
-		return kit.Waiting(kit.Wait{Reason: ReasonNotAllowed, Blocked: true, Refused: true, Message: err.Error(), Hint: hint})
+		remedy := advice.Do("have the store's administrator add %s to that list", namespace)
+		return kit.Waiting(kit.Wait{Reason: ReasonNotAllowed, Severity: cephv1.Blocked, Refused: true, Message: err.Error(), Remedy: remedy})
 	}
 	return nil
 }

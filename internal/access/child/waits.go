@@ -9,6 +9,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -24,8 +25,8 @@ const ReasonModule = "MgrModuleNotReady"
 const pollBlocked = 15 * time.Second
 
 // Blocked returns a wait that needs the user's attention.
-func Blocked(reason, message, hint string) *kit.Wait {
-	return &kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: pollBlocked}
+func Blocked(reason, message string, remedy advice.Remedy) *kit.Wait {
+	return &kit.Wait{Reason: reason, Message: message, Remedy: remedy, Severity: cephv1.Blocked, For: pollBlocked}
 }
 
 // ReasonNotFound is the reason of the wait for something that the spec refers to.
@@ -40,12 +41,17 @@ func NotFound(field, format string, args ...any) error {
 // Invalid reports a spec error as a wait. Unlike a terminal error it is retried, for errors whose
 // remedy may be in Ceph or in a Secret.
 func Invalid(err error) kit.Plan {
-	if t, ok := kit.AsTerminal(err); ok && t.Reason == ReasonNotFound {
-		w := Blocked(ReasonNotFound, err.Error(), "create it, or correct the field")
-		w.Refused = true
-		return kit.Plan{Wait: w}
+	invalid, ok := kit.AsTerminal(err)
+	if !ok {
+		return kit.Plan{Wait: Blocked(kit.ReasonInvalidSpec, err.Error(), nil)}
 	}
-	return kit.Plan{Wait: Blocked(kit.ReasonInvalidSpec, err.Error(), "")}
+	if invalid.Reason != ReasonNotFound {
+		return kit.Plan{Wait: Blocked(kit.ReasonInvalidSpec, err.Error(), invalid.Remedy)}
+	}
+
+	wait := Blocked(ReasonNotFound, err.Error(), advice.Do("create it, or correct the field"))
+	wait.Refused = true
+	return kit.Plan{Wait: wait}
 }
 
 // Refuse turns an error of package refusal into a terminal error. It returns any other error, and nil, as it is.
@@ -68,9 +74,11 @@ func RequireModules(cl *cephv1.CephCluster, have mgr.Modules, names ...string) (
 		canRun := slices.ContainsFunc(have.Disabled, func(m mgr.ModuleStatus) bool { return m.Name == name && m.CanRun })
 		switch {
 		case disabledInSpec:
-			plan.Await(Blocked(ReasonModule, "mgr module "+name+" is disabled", "set enabled to true for it in spec.mgr.modules of the CephCluster"))
+			plan.Await(Blocked(ReasonModule, "mgr module "+name+" is disabled",
+				advice.Do("set enabled to true for it in spec.mgr.modules of the CephCluster")))
 		case !canRun:
-			plan.Await(Blocked(ReasonModule, "no mgr can run module "+name, "set spec.cephVersion.image of the CephCluster to an image that has it"))
+			plan.Await(Blocked(ReasonModule, "no mgr can run module "+name,
+				advice.Do("set spec.cephVersion.image of the CephCluster to an image that has it")))
 		default:
 			plan.Do = append(plan.Do, mgr.EnableModule(name, false))
 			plan.Await(&kit.Wait{Reason: ReasonModule, Message: "enabling mgr module " + name, For: time.Second})
@@ -93,8 +101,8 @@ type Refusable struct {
 	ceph.Change
 	// Errno is the errno of the expected refusal. With 0, every errno counts as one.
 	Errno syscall.Errno
-	// Hint tells the user how to end the refusal. With "", the refusal means that there is nothing to do, and Do succeeds.
-	Hint string
+	// Remedy ends the refusal. Without one, the refusal means that there is nothing to do, and Do succeeds.
+	Remedy advice.Remedy
 }
 
 // Do implements access.Action.
@@ -106,10 +114,10 @@ func (r Refusable) Do(ctx context.Context, c ceph.Commander) error {
 		return err // a success, a failure without a reply from Ceph, or another refusal
 	}
 
-	if r.Hint == "" {
+	if len(r.Remedy) == 0 {
 		return nil
 	}
-	wait := Blocked(ReasonRefused, r.What+": "+err.Error(), r.Hint)
+	wait := Blocked(ReasonRefused, r.What+": "+err.Error(), r.Remedy)
 	wait.Refused = true
 	return kit.Waiting(*wait)
 }

@@ -6,11 +6,10 @@ import (
 	"encoding/pem"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -68,8 +67,7 @@ func (s Source) decisive() *x509.Certificate {
 // has expired or is about to. The plan's Next requeues for when the condition changes, and is zero if it never does.
 func Plan(now time.Time, sources ...Source) kit.Plan {
 	var plan kit.Plan
-	var problems, secrets []string
-	reason := ReasonExpiresSoon
+	var expired, expiring []cephv1.Problem
 	for _, source := range sources {
 		cert := source.decisive()
 		if cert == nil {
@@ -79,31 +77,27 @@ func Plan(now time.Time, sources ...Source) kit.Plan {
 		// Each requeue is a second late, because a certificate is still valid at NotAfter.
 		timeLeft := cert.NotAfter.Sub(now)
 		warningPeriod := min(cert.NotAfter.Sub(cert.NotBefore)/warningDivisor, maxWarning)
-		verb := "expires"
 		switch {
 		case timeLeft < 0:
-			verb = "expired"
-			reason = ReasonExpired
+			expired = append(expired, source.problem(ReasonExpired, cephv1.Blocked, "expired", cert))
 		case timeLeft <= warningPeriod:
+			expiring = append(expiring, source.problem(ReasonExpiresSoon, cephv1.Warning, "expires", cert))
 			plan = kit.Join(plan, kit.Plan{Next: timeLeft + time.Second})
 		default:
 			// The warning period has not begun. The delay is capped, because a date that is centuries away would overflow it.
 			plan = kit.Join(plan, kit.Plan{Next: min(timeLeft-warningPeriod, maxWarning) + time.Second})
-			continue
 		}
-
-		expiry := cert.NotAfter.UTC().Format(time.RFC3339)
-		problems = append(problems, fmt.Sprintf("%s: the certificate in Secret %s %s on %s", source.Field, source.Secret, verb, expiry))
-		secrets = append(secrets, source.Secret.String())
 	}
 
-	condition := kit.Condition{Type: names.ConditionCertificateExpiring}
-	if len(problems) > 0 {
-		condition.Status = metav1.ConditionTrue
-		condition.Reason = reason
-		condition.Message = strings.Join(problems, "; ")
-		condition.Hint = "apply a renewed certificate to Secret " + kit.Few(slices.Compact(secrets))
-	}
-	plan.Conditions = []kit.Condition{condition}
+	plan.Conditions = []kit.Condition{kit.Reporting(names.ConditionCertificateExpiring, slices.Concat(expired, expiring)...)}
 	return plan
+}
+
+// problem describes the expiry of the source's certificate. verb is "expires" or "expired".
+func (s Source) problem(reason string, severity cephv1.Severity, verb string, cert *x509.Certificate) cephv1.Problem {
+	return cephv1.Problem{
+		Reason: reason, Severity: severity,
+		Message: fmt.Sprintf("%s: the certificate in Secret %s %s on %s", s.Field, s.Secret, verb, cert.NotAfter.UTC().Format(time.RFC3339)),
+		Remedy:  advice.Do("apply a renewed certificate to Secret %s", s.Secret),
+	}
 }

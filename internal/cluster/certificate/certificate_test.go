@@ -77,10 +77,10 @@ func TestExpiredCertificateOutranksOneThatExpiresSoon(t *testing.T) {
 		Source{Field: "spec.b", Secret: kit.Key{Namespace: "ns", Name: "b"}, PEM: issue(t, 100*day, authority)},
 	).Conditions[0]
 
-	const want = "spec.a: the certificate in Secret ns/a expired on 2026-01-02T00:00:00Z; " +
-		"spec.b: the certificate in Secret ns/b expires on 2026-04-11T00:00:00Z (remedy: apply a renewed certificate to Secret ns/a, ns/b)"
-	if got.Reason != ReasonExpired || got.Text() != want {
-		t.Errorf("condition = %s: %q, want %s: %q", got.Reason, got.Text(), ReasonExpired, want)
+	const want = "spec.a: the certificate in Secret ns/a expired on 2026-01-02T00:00:00Z (remedy: apply a renewed certificate to Secret ns/a); also: " +
+		"spec.b: the certificate in Secret ns/b expires on 2026-04-11T00:00:00Z (remedy: apply a renewed certificate to Secret ns/b)"
+	if got.Reason != ReasonExpired || got.Message != want {
+		t.Errorf("condition = %s: %q, want %s: %q", got.Reason, got.Message, ReasonExpired, want)
 	}
 }
 

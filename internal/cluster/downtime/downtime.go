@@ -8,6 +8,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -82,16 +83,16 @@ func Paused(cl *cephv1.CephCluster) *kit.Wait {
 	wait := &kit.Wait{Reason: ReasonStopped, Message: "paused until CephCluster " + cl.Name + " has started", For: 15 * time.Second}
 	if Requested(cl) {
 		wait.Message = "paused because CephCluster " + cl.Name + " is stopped on request"
-		wait.Hint = StartHint(cl)
-		wait.Blocked = true
+		wait.Remedy = StartRemedy(cl)
+		wait.Severity = cephv1.Blocked
 		wait.For = time.Minute
 	}
 	return wait
 }
 
-// StartHint says how to start a stopped cluster.
-func StartHint(cl *cephv1.CephCluster) string {
-	return "run kubectl castellan -n " + cl.Namespace + " cluster start"
+// StartRemedy says how to start a stopped cluster.
+func StartRemedy(cl *cephv1.CephCluster) advice.Remedy {
+	return advice.Do("start the cluster").Plugin(cl.Namespace, "cluster start")
 }
 
 // Nodes returns the sorted names of the nodes in maintenance.

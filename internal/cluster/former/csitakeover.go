@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -40,10 +41,11 @@ type Takeover struct {
 	NodePods, ControllerPods []corev1.Pod
 }
 
-// Blocker is a reason not to stop a plugin's pods. Problem and Hint refer to Object as "it".
+// Blocker is a reason not to stop a plugin's pods. Problem and Remedy refer to Object as "it".
 type Blocker struct {
-	Object        client.Object
-	Problem, Hint string
+	Object  client.Object
+	Problem string
+	Remedy  advice.Remedy
 }
 
 // ReadTakeover returns nil unless Rook has run a plugin of the Driver's name in its namespace. live must not be a cache.
@@ -86,7 +88,8 @@ func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key, runni
 	// A pod that has no owner and is not being deleted will not end by itself.
 	for _, pod := range slices.Concat(takeover.NodePods, takeover.ControllerPods) {
 		if len(pod.OwnerReferences) == 0 && pod.DeletionTimestamp == nil {
-			takeover.Blockers = append(takeover.Blockers, Blocker{&pod, "it has outlived its workload", "delete it once no FUSE or nbd volume is mounted on its node"})
+			takeover.Blockers = append(takeover.Blockers, Blocker{&pod, "it has outlived its workload",
+				advice.Do("delete it once no FUSE or nbd volume is mounted on its node")})
 		}
 	}
 	return takeover, nil
@@ -138,11 +141,11 @@ func readPluginPods(ctx context.Context, live client.Reader, driver kit.Key, t c
 func (ps Plugins) Blockers(ctx context.Context, live client.Reader, plugin Plugin) ([]Blocker, error) {
 	var all []Blocker
 	if _, err := ps.Records("", nil); err != nil {
-		all = append(all, Blocker{ps.config, "its key " + pluginConfigKey + " is not a JSON list", "correct it"})
+		all = append(all, Blocker{ps.config, "its key " + pluginConfigKey + " is not a JSON list", advice.Do("correct it")})
 	}
 	for _, workload := range plugin.workloads() {
 		if kube.Skipped(workload) {
-			all = append(all, Blocker{workload, "it has the label " + names.DoNotReconcileLabel, "remove the label"})
+			all = append(all, Blocker{workload, "it has the label " + names.DoNotReconcileLabel, advice.Do("remove the label")})
 		}
 	}
 
@@ -168,7 +171,8 @@ func (p Plugin) findHolders(ctx context.Context, live client.Reader) ([]Blocker,
 	var found []Blocker
 	for i := range list.Items {
 		if ds := &list.Items[i]; strings.HasPrefix(ds.Name, nodeApp(p.Type)+"-holder") {
-			found = append(found, Blocker{ds, "mounts use the network of its pods", "disable the holder pods under Rook, drain each node, and delete it"})
+			found = append(found, Blocker{ds, "mounts use the network of its pods",
+				advice.Do("disable the holder pods under Rook, drain each node, and delete it")})
 		}
 	}
 	return found, nil
@@ -187,7 +191,7 @@ func (p Plugin) findPodNetworks(ctx context.Context, live client.Reader) ([]Bloc
 	for i := range pods {
 		if pod := &pods[i]; !pod.Spec.HostNetwork && pod.DeletionTimestamp == nil {
 			found = append(found, Blocker{pod, "it is not on the host network, so its node's mounts would hang without it",
-				"give its DaemonSet the update strategy OnDelete, then the host network; drain each node before you delete its pod"})
+				advice.Do("give its DaemonSet the update strategy OnDelete, then the host network").Then("drain each node before you delete its pod")})
 		}
 	}
 	return found, nil
@@ -210,7 +214,7 @@ func (p Plugin) findPolicies(ctx context.Context, live client.Reader) ([]Blocker
 		case strings.Contains(spec, successor):
 			return nil, nil
 		case strings.Contains(spec, controllerApp(p.Type)):
-			found = append(found, Blocker{policy, "it selects app=" + controllerApp(p.Type), "allow the same for app=" + successor})
+			found = append(found, Blocker{policy, "it selects app=" + controllerApp(p.Type), advice.Do("allow the same for app=%s", successor)})
 		}
 	}
 	return found, nil
@@ -249,7 +253,7 @@ func UserspaceMounts(ctx context.Context, live client.Reader, driver string) ([]
 	for _, name := range slices.Sorted(maps.Keys(volumes)) {
 		if mounted[name] {
 			problem := "its mount (" + userspaceMounter(volumes[name]) + ") would end with the node plugin"
-			found = append(found, Blocker{volumes[name], problem, "stop the pods that use it until the plugin is replaced"})
+			found = append(found, Blocker{volumes[name], problem, advice.Do("stop the pods that use it until the plugin is replaced")})
 		}
 	}
 	return found, nil

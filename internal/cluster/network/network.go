@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -118,8 +119,9 @@ func AwaitFirst(cl *cephv1.CephCluster) *kit.Wait {
 
 	wait := &kit.Wait{Reason: "NetworkNotAccepted", Message: "spec.network is being checked", For: time.Second}
 	if reportedUnfinished {
-		wait.Message = component.Text()
-		wait.Hint = component.Hint
+		problem := kube.ProblemsOf(cl, names.ComponentNetwork)[0]
+		wait.Message = problem.Statement()
+		wait.Remedy = problem.Remedy
 	}
 	return wait
 }
@@ -172,8 +174,10 @@ func Exported(cl *cephv1.CephCluster, service string) (addr netip.Addr) {
 // then could not start again. While a change is pending, the reported problem is not taken to be about the network in use.
 func Detached(cl *cephv1.CephCluster) *kit.Wait {
 	result := cl.Status.Components[names.ComponentNetwork]
-	if result.Reason != ReasonNoAttachment || Pending(cl) {
+	if !result.Unfinished() || result.Reason != ReasonNoAttachment || Pending(cl) {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonNoAttachment, Message: result.Text(), Hint: result.Hint, Blocked: true, For: 15 * time.Second}
+
+	problem := kube.ProblemsOf(cl, names.ComponentNetwork)[0]
+	return &kit.Wait{Reason: ReasonNoAttachment, Message: problem.Statement(), Remedy: problem.Remedy, Severity: cephv1.Blocked, For: 15 * time.Second}
 }

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephconfig "github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -362,7 +364,7 @@ func (s Apply) Do(ctx context.Context, commander ceph.Commander) error {
 
 	if len(refused) > 0 {
 		return kit.Waiting(kit.Wait{Reason: "CephRefusesSetting", Message: strings.Join(refused, "; "),
-			Hint: "correct or remove the option", Blocked: true, For: time.Minute})
+			Remedy: advice.Do("correct or remove the option"), Severity: cephv1.Blocked, For: time.Minute})
 	}
 	return nil
 }

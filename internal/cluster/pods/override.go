@@ -6,6 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 )
@@ -31,8 +33,8 @@ func CheckOverride(cm *corev1.ConfigMap) *kit.Wait {
 	}
 
 	return &kit.Wait{
-		Reason: "InvalidConfigOverride", Blocked: true, For: 15 * time.Second,
+		Reason: "InvalidConfigOverride", Severity: cephv1.Blocked, For: 15 * time.Second,
 		Message: "no daemon can start with ConfigMap " + cm.Name + ": " + err.Error(),
-		Hint:    "correct it before a pod restarts; rollouts wait for that",
+		Remedy:  advice.Do("correct it before a pod restarts; rollouts wait for that"),
 	}
 }

@@ -100,8 +100,7 @@ func Bootstrapped(cl *cephv1.CephCluster) bool {
 // NotBootstrapped returns the wait for cluster bootstrap. The accepted version and the Secrets
 // trigger a reconcile (see access.When), so the delay is only a fallback.
 func NotBootstrapped() *kit.Wait {
-	return &kit.Wait{Reason: "NotBootstrapped", Message: "the cluster is not bootstrapped yet",
-		Hint: "see status.components.lifecycle of the CephCluster", For: time.Minute}
+	return &kit.Wait{Reason: "NotBootstrapped", Message: "the cluster is not bootstrapped yet", For: time.Minute}
 }
 
 // Owner returns the owner reference for objects that are garbage-collected with the cluster.

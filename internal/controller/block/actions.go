@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/rbd"
@@ -24,7 +26,7 @@ func (a initPool) Do(ctx context.Context, commander ceph.Commander) error {
 	err := rbd.New(commander).InitPool(ctx, a.Pool)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return kit.Waiting(kit.Wait{Reason: ReasonInactive, Message: "pool " + a.Pool + " does not accept writes",
-			Hint: "if this lasts, run kubectl castellan why cluster, and check spec.quotas", For: blockedFor})
+			Remedy: advice.Do("check spec.quotas, and that the pool's PGs are active"), For: blockedFor})
 	}
 	return err
 }
@@ -89,7 +91,7 @@ func (a purge) Do(ctx context.Context, commander ceph.Commander) error {
 
 	if len(open) > 0 {
 		return kit.Waiting(kit.Wait{Reason: ReasonInUse, Message: kit.FewOf(open, "; "),
-			Hint: "stop the clients, or unmap the images", Blocked: true, For: blockedFor})
+			Remedy: advice.Do("stop the clients, or unmap the images"), Severity: cephv1.Blocked, For: blockedFor})
 	}
 	return nil
 }

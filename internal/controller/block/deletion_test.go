@@ -140,8 +140,8 @@ func TestMirroredImageIsKeptByFailingOver(t *testing.T) {
 		c.usage.Consumers = consumers.List{{Kind: "PersistentVolume", Name: "pv"}}
 		const forced = false
 		wait := c.usage.teardownBlocker("pool p", "1 image", forced, "PoolNotEmpty")
-		if !strings.HasPrefix(wait.Hint, c.hint) || wait.Also != "" {
-			t.Errorf("%s: the remedy is %q and also %q, want only one that begins with %q", name, wait.Hint, wait.Also, c.hint)
+		if !strings.HasPrefix(wait.Hint(), c.hint) || len(wait.Others) > 0 {
+			t.Errorf("%s: the remedy is %q and also %q, want only one that begins with %q", name, wait.Hint(), wait.Others, c.hint)
 		}
 	}
 }

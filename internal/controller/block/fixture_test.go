@@ -162,7 +162,7 @@ func runRBD(lines ...string) kittest.Act {
 // cephHas compares a value that is read from Ceph with want.
 func cephHas(want string, read func(pools.State) string) kittest.Act {
 	a := inCeph("expect "+want, func(ctx context.Context, c *cephtest.Cluster) error {
-		s, err := pools.Observe(ctx, c, &cephv1.ClusterSpec{})
+		s, err := pools.Observe(ctx, c, &cephv1.CephCluster{})
 		if got := read(s); err == nil && got != want {
 			err = fmt.Errorf("got %q, want %q", got, want)
 		}

@@ -118,7 +118,7 @@ func (h *housekeeping) sweep(ctx context.Context, cluster access.Cluster) (unuse
 		return nil, nil, nil
 	}
 
-	state, err := pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec)
+	state, err := pools.Observe(ctx, cluster.Ceph, cluster.Object)
 	if err != nil {
 		return nil, nil, err
 	}

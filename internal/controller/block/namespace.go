@@ -15,6 +15,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
@@ -221,7 +222,7 @@ func (c namespaceController) observeDeletion(ctx context.Context, obj *radosName
 	}
 	if observed.RemoveNamespace {
 		places = append(places, consumers.RadosNamespace(observed.At.Pool, observed.At.Namespace))
-		state, err := pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec)
+		state, err := pools.Observe(ctx, cluster.Ceph, cluster.Object)
 		if err != nil {
 			return err
 		}
@@ -254,7 +255,7 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, o
 				"pool %s is erasure coded; use the replicated pool that holds the images' metadata", observed.At.Pool)}
 		case observed.Pool == nil:
 			return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoPool, Message: poolField + " does not exist",
-				Hint: "create it, or correct the field", Blocked: true, Refused: true}}
+				Remedy: advice.Do("create it, or correct the field"), Severity: cephv1.Blocked, Refused: true}}
 		case !observed.Exists && !observed.poolReady():
 			return kit.Plan{Wait: &kit.Wait{Reason: ReasonPoolNotReady, Message: poolField + " is not Ready", For: 10 * time.Second}}
 		}

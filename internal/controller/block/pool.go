@@ -73,7 +73,7 @@ func (poolController) New() *cephv1.CephBlockPool { return &cephv1.CephBlockPool
 func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, cluster access.Cluster) (observed poolState, err error) {
 	desired := desiredPool(obj)
 	deleting := obj.DeletionTimestamp != nil
-	if observed.State, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, desired); err != nil {
+	if observed.State, err = pools.Observe(ctx, cluster.Ceph, cluster.Object, desired); err != nil {
 		return observed, err
 	}
 	observed.AddStatus(ctx, cluster.Object, cluster.Pods.CephVersion)

@@ -13,6 +13,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
@@ -66,8 +67,8 @@ type usage struct {
 	OutsideDependents []string
 	// Primaries names the Images that are mirrored to a peer site, and Copies those that are mirrored from a peer site.
 	Primaries, Copies []string
-	// Protection is why Ceph would refuse to delete the pool, or "".
-	Protection string
+	// Protection is why Ceph would refuse to delete the pool, or nil.
+	Protection *cephv1.Problem
 	// InZone means that a zone in Ceph refers to the pool, although no resource does.
 	InZone bool
 }
@@ -116,7 +117,7 @@ func readUsage(ctx context.Context, cluster access.Cluster, state pools.State, t
 		}
 	}
 	if wholePool {
-		if err := found.readPool(ctx, cluster.Objects, state, detail); err != nil {
+		if err := found.readPool(ctx, cluster, state, detail); err != nil {
 			return found, err
 		}
 	}
@@ -170,13 +171,18 @@ func (u *usage) readImages(ctx context.Context, reader images.Reader, location i
 
 // readPool sets the fields that only a whole pool has: Protection, PoolSnapshots, Objects and ObjectEstimate.
 // It runs after readImages, because objects are sampled only if there is no image.
-func (u *usage) readPool(ctx context.Context, objects ceph.Objects, state pools.State, detail pool.Detail) error {
+func (u *usage) readPool(ctx context.Context, cluster access.Cluster, state pools.State, detail pool.Detail) error {
 	switch {
 	case state.HasUsersNoDelete(detail):
-		u.Protection = cephv1.WithHint("it has a nodelete flag that the operator has not set",
-			"run kubectl castellan ceph osd pool set "+detail.Name+" nodelete false")
+		u.Protection = &cephv1.Problem{
+			Message: "it has a nodelete flag that the operator has not set",
+			Remedy:  advice.Do("remove the flag").Plugin(cluster.Object.Namespace, "ceph osd pool set %s nodelete false", detail.Name),
+		}
 	case state.Option("mon_allow_pool_delete") == "false":
-		u.Protection = cephv1.WithHint("mon_allow_pool_delete is false", "set it to true in spec.cephConfig.global of the CephCluster")
+		u.Protection = &cephv1.Problem{
+			Message: "mon_allow_pool_delete is false",
+			Remedy:  advice.Do("set it to true in spec.cephConfig.global of the CephCluster"),
+		}
 	}
 	for _, snapshot := range detail.Snapshots {
 		u.PoolSnapshots = append(u.PoolSnapshots, snapshot.Name)
@@ -185,7 +191,7 @@ func (u *usage) readPool(ctx context.Context, objects ceph.Objects, state pools.
 		return nil
 	}
 
-	sample, err := objects.ListObjects(ctx, detail.Name, sampleObjects, images.IsBookkeeping)
+	sample, err := cluster.Objects.ListObjects(ctx, detail.Name, sampleObjects, images.IsBookkeeping)
 	if err != nil {
 		return err
 	}
@@ -350,55 +356,59 @@ func (u usage) teardownBlocker(subject, contents string, force bool, notEmpty ce
 
 	// The plan serves only to merge the waits into one.
 	var report kit.Plan
-	block := func(reason, problem, hint string) {
-		report.Await(&kit.Wait{Reason: reason, Message: subject + " " + problem, Hint: hint, Blocked: true, For: blockedFor})
+	block := func(reason, problem string, remedy advice.Remedy) {
+		report.Await(&kit.Wait{Reason: reason, Message: subject + " " + problem, Remedy: remedy, Severity: cephv1.Blocked, For: blockedFor})
 	}
 
 	report.Await(u.Consumers.Wait())
 	if u.InZone {
 		block(ReasonInUse, "belongs to an object storage zone in Ceph",
-			"restore spec.sharedPools of its store to keep the zone's objects; `radosgw-admin zone delete --rgw-zone=NAME` gives up those that no other zone has")
+			advice.Do("restore spec.sharedPools of its store to keep the zone's objects").
+				Then("deleting the zone in Ceph gives up those that no other zone has"))
 	}
 	for _, outside := range countAndList(u.OutsideDependents, "other image") {
-		block(ReasonInUse, "holds the data or parent of "+outside, "flatten or migrate them, or delete them")
+		block(ReasonInUse, "holds the data or parent of "+outside, advice.Do("flatten or migrate them, or delete them"))
 	}
 
-	const forceHint = "remove the data, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy it"
+	removeOrForce := advice.Do("remove the data, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy it")
 	if contents != "" && !force {
 		switch {
 		case len(u.Consumers) > 0 || u.InZone: // the data belongs to them, and the annotation would not help
-			block(string(notEmpty), "holds "+contents, "")
+			block(string(notEmpty), "holds "+contents, nil)
 		case u.LeftByStore && len(u.Objects) > 0:
-			block(string(notEmpty), "holds "+contents+", which a deleted object store left", forceHint)
+			block(string(notEmpty), "holds "+contents+", which a deleted object store left", removeOrForce)
 		default:
-			block(string(notEmpty), "holds "+contents, forceHint)
+			block(string(notEmpty), "holds "+contents, removeOrForce)
 		}
 	}
 
-	if u.Protection != "" {
-		block(ReasonProtected, "cannot be deleted: "+u.Protection, cephv1.HintOf(u.Protection))
+	if u.Protection != nil {
+		block(ReasonProtected, "cannot be deleted: "+u.Protection.Message, u.Protection.Remedy)
 	}
 	return report.Wait
 }
 
 // mirroringBlocker returns the wait for the mirrored images of subject, or nil if it has none.
 func (u usage) mirroringBlocker(subject string) *kit.Wait {
-	const guide = ": docs/guides/disaster-recovery.md#retire-a-site"
 	var report kit.Plan
-	block := func(problem, hint string) {
-		report.Await(&kit.Wait{Reason: ReasonInUse, Message: subject + " holds " + problem, Hint: hint + guide, Blocked: true, For: blockedFor})
+	block := func(problem string, remedy advice.Remedy) {
+		report.Await(&kit.Wait{
+			Reason: ReasonInUse, Severity: cephv1.Blocked, For: blockedFor,
+			Message: subject + " holds " + problem, Remedy: remedy.Guide("guides/disaster-recovery.md#retire-a-site"),
+		})
 	}
 
 	for _, primaries := range countAndList(u.Primaries, "mirrored image") {
 		block(primaries+" with the primary at this site; even force is refused, because it would destroy the data at both sites",
-			"to keep the data, first fail over to the peer; disabling the mirroring of an image here deletes the peer's copy, and deleting it here deletes both")
+			advice.Do("to keep the data, first fail over to the peer").
+				Then("disabling the mirroring of an image here deletes the peer's copy, and deleting it here deletes both"))
 	}
 	for _, secondaries := range countAndList(u.Copies, "mirrored image") {
 		block(secondaries+" with the primary at the peer; even force is refused, because this site has the last copy if the peer is lost",
-			"if the peer is lost, keep the data with `rbd mirror image promote --force` here; "+
-				"otherwise disable the mirroring of each image at the peer, which keeps the peer's data and deletes this site's copy; "+
+			advice.Do("if the peer is lost, keep the data by promoting each image here with --force").
+				Then("otherwise disable the mirroring of each image at the peer, which keeps the peer's data and deletes this site's copy").
 				// Ceph never deletes a copy that was demoted and has not been updated since.
-				"if a copy remains after that, run `rbd mirror image disable --force` here, which changes no data at either site")
+				Then("if a copy remains after that, disable its mirroring here with --force, which changes no data at either site"))
 	}
 	return report.Wait
 }

@@ -22,6 +22,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
@@ -271,7 +272,7 @@ func (c controller) findMounts(ctx context.Context, obj *cephv1.CephClient, clus
 // revoke plans a change that invalidates the held key, or waits while mounted volumes may depend on that key.
 func (s state) revoke(change ceph.Change) kit.Plan {
 	if s.Mounted != "" {
-		return kit.Plan{Wait: child.Blocked("KeyInUse", change.What+" would hang mounted volumes: "+s.Mounted, "stop the pods that use them")}
+		return kit.Plan{Wait: child.Blocked("KeyInUse", change.What+" would hang mounted volumes: "+s.Mounted, advice.Do("stop the pods that use them"))}
 	}
 	return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(change)}}
 }
@@ -311,7 +312,7 @@ func (controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, observed 
 		return child.Conflict(nameField, "%s already belongs to %s", obj.EntityName(), observed.Rival)
 	case observed.Secret != nil && !ownsSecret(obj, observed.Secret) && !observed.SecretIsFree && !obj.Spec.RemoveSecret:
 		conflict := child.Conflict("spec.secretName", "Secret %s exists and does not belong to this CephClient", observed.Secret.Name)
-		conflict.Wait.Hint = "set the field to another name"
+		conflict.Wait.Remedy = advice.Do("set the field to another name")
 		return conflict
 	case len(observed.SecretInUse) > 0 && observed.Previous != nil:
 		return kit.Plan{Wait: observed.SecretInUse.WaitToEdit("spec.secretName", "remove Secret "+observed.Previous.Name)}
@@ -480,7 +481,7 @@ func (controller) TeardownSparesProvider() {}
 func (controller) Teardown(obj *cephv1.CephClient, cluster access.Cluster, observed state) kit.Plan {
 	if len(observed.SecretInUse) > 0 {
 		secret := cmp.Or(observed.Previous, observed.Secret).Name
-		remedy := "delete them, or let a CephClient for the same user take over Secret " + secret + " with spec.secretName"
+		remedy := advice.Do("delete them, or let a CephClient for the same user take over Secret %s with spec.secretName", secret)
 		return kit.Plan{Wait: observed.SecretInUse.Blockers().Wait(remedy)}
 	}
 
@@ -489,7 +490,7 @@ func (controller) Teardown(obj *cephv1.CephClient, cluster access.Cluster, obser
 		return kit.Plan{Wait: &kit.Wait{
 			Reason:  kit.ReasonInProgress,
 			Message: "waiting for " + observed.Heir + " to take over the user",
-			Hint:    "if this lasts, correct what that resource reports, or delete it",
+			Remedy:  advice.Do("correct what that resource reports, or delete it"),
 			For:     2 * time.Second,
 		}}
 	}
@@ -500,7 +501,7 @@ func (controller) Teardown(obj *cephv1.CephClient, cluster access.Cluster, obser
 		return kit.Plan{Wait: &kit.Wait{
 			Reason:  reasonRevocationDelay,
 			Message: "the key of client." + heldUser(obj) + " stays valid for one minute, in which another CephClient can take it over",
-			Hint:    kit.UndoDeletion(obj, cephv1.SchemeGroupVersion.WithKind("CephClient"), ""),
+			Remedy:  kit.UndoDeletion(obj, cephv1.SchemeGroupVersion.WithKind("CephClient"), nil),
 			For:     min(left, 5*time.Second),
 		}}
 	}

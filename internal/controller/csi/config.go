@@ -16,7 +16,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/controller/csi/plan"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
@@ -243,6 +245,10 @@ func (*configWriter) Plan(cm *corev1.ConfigMap, s configState) kit.Plan {
 	return p
 }
 
+// repairConfig is the remedy for a config.json that cannot be parsed.
+var repairConfig = advice.Do("fix the file, or delete the key " + clusterconfig.ConfigKey + " of ConfigMap " + clusterconfig.ConfigMapName +
+	" to regenerate it, which drops the entries that others have added")
+
 // planFile writes config.json if it is out of date, and deletes the ConfigMap once the namespace no longer uses it.
 func (s configState) planFile(cm *corev1.ConfigMap) kit.Plan {
 	if len(s.disownActions) > 0 {
@@ -251,8 +257,8 @@ func (s configState) planFile(cm *corev1.ConfigMap) kit.Plan {
 
 	want, err := s.desired()
 	if errors.Is(err, clusterconfig.ErrBroken) {
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonConfigInvalid, Message: err.Error(), Blocked: true, For: time.Hour,
-			Hint: "fix the file, or delete the key " + clusterconfig.ConfigKey + " to regenerate it, which drops the entries that others have added"}}
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonConfigInvalid, Message: err.Error(), Severity: cephv1.Blocked, For: time.Hour,
+			Remedy: repairConfig}}
 	}
 	if err != nil {
 		return kit.Plan{Err: err}

@@ -64,7 +64,7 @@ func TestCrashingNodePluginsAreNoRollout(t *testing.T) {
 	var plan kit.Plan
 	state.report(&plan, driver)
 
-	if plan.Wait.Reason != ReasonPodsFailing || !plan.Wait.Blocked || !strings.Contains(plan.Wait.Message, crash.Message) {
+	if plan.Wait.Reason != ReasonPodsFailing || !plan.Wait.NeedsPerson() || !strings.Contains(plan.Wait.Message, crash.Message) {
 		t.Errorf("the wait is %+v, want it blocked by PodsFailing with the driver's error", plan.Wait)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
@@ -78,7 +79,7 @@ type driverState struct {
 	addons     *appsv1.DaemonSet
 
 	// diagnoses explain, for a stuck workload, why its first failing pod does not run.
-	diagnoses []string
+	diagnoses []cephv1.Problem
 	// podsFailing is true if one of those pods needs the user's help, so that waiting for the rollout is not enough.
 	podsFailing bool
 	// lostPods are the controller plugin's pods on lost nodes. They are looked for only while its Deployment is stuck.

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
@@ -108,8 +109,8 @@ func (c *driverController) observePods(ctx context.Context, driver *csiv1.Driver
 	if err != nil {
 		return err
 	}
-	if diagnosis, _ := firstDiagnosis(pods); diagnosis != "" {
-		state.diagnoses = append(state.diagnoses, diagnosis)
+	if diagnosis, _ := firstDiagnosis(pods); diagnosis != nil {
+		state.diagnoses = append(state.diagnoses, *diagnosis)
 		state.podsFailing = true
 	}
 	return nil
@@ -122,13 +123,13 @@ func (c *driverController) observeControllerPods(ctx context.Context, driver *cs
 		return err
 	}
 
-	if problem := diagnose.Deployment(state.deployment, nil); problem != "" {
-		state.diagnoses = append(state.diagnoses, problem)
+	if problem := diagnose.Deployment(state.deployment, nil); problem != nil {
+		state.diagnoses = append(state.diagnoses, *problem)
 		state.podsFailing = true
-	} else if diagnosis, pod := firstDiagnosis(pods); diagnosis != "" {
+	} else if diagnosis, pod := firstDiagnosis(pods); diagnosis != nil {
 		// A standby finds no node while one of two nodes is drained. Volumes work without it.
 		standbyWithoutNode := pod.Spec.NodeName == "" && state.deployment.Status.AvailableReplicas > 0
-		state.diagnoses = append(state.diagnoses, diagnosis)
+		state.diagnoses = append(state.diagnoses, *diagnosis)
 		state.podsFailing = !standbyWithoutNode
 	}
 
@@ -146,15 +147,15 @@ func (c *driverController) listPods(ctx context.Context, namespace string, label
 	return list.Items, nil
 }
 
-// firstDiagnosis explains the first pod that does not run, or returns "".
-func firstDiagnosis(pods []corev1.Pod) (string, *corev1.Pod) {
+// firstDiagnosis explains the first pod that does not run, or returns nil.
+func firstDiagnosis(pods []corev1.Pod) (*cephv1.Problem, *corev1.Pod) {
 	for i := range pods {
 		pod := &pods[i]
-		if diagnosis := diagnose.Pod(pod); diagnosis != "" {
+		if diagnosis := diagnose.Pod(pod); diagnosis != nil {
 			return diagnosis, pod
 		}
 	}
-	return "", nil
+	return nil, nil
 }
 
 // observeOldPods looks for the pods of a deleted DaemonSet, which must end before new ones start. A stopping

@@ -3,7 +3,6 @@ package csi
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +11,9 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -56,16 +57,18 @@ func (*driverController) Plan(driver *csiv1.Driver, state driverState) kit.Plan 
 	switch {
 	case len(state.missingImageSets) > 0:
 		message := "image set ConfigMap " + strings.Join(state.missingImageSets, " and ") + " not found"
-		return blockDriver(plan, status, ReasonImageSetNotFound, message, "create it, or change spec.imageSet")
+		return blockDriver(plan, status, ReasonImageSetNotFound, message, advice.Do("create it, or change spec.imageSet"))
 	case state.otherOwner != "":
 		return blockDriver(plan, status, ReasonNameTaken, "invalid driver name: CSIDriver "+driver.Name+" belongs to Driver "+state.otherOwner,
-			"use another name; to move the driver here, delete that Driver with the annotation "+names.ForceDeletionAnnotation+
-				"=true, after which its volumes cannot be mounted until this one runs")
+			advice.Do("use another name").Then("to move the driver here, delete that Driver with the annotation "+names.ForceDeletionAnnotation+
+				"=true, after which its volumes cannot be mounted until this one runs"))
 	// The CSIDriver of Rook's own plugin has no owner either, but the takeover claims it.
 	case state.csiDriver != nil && !state.csiDriverHasOwner() && state.takeover == nil:
 		return blockDriver(plan, status, ReasonNameTaken, "invalid driver name: CSIDriver "+driver.Name+" exists but is not owned by a Driver",
-			fmt.Sprintf(`use another name; to take over its volumes instead, delete the workloads that serve it, which breaks FUSE and nbd mounts, `+
-				`then annotate it with %s={"Namespace":%q,"Name":%q}`, layout.OwnerRefAnnotation, driver.Namespace, driver.Name))
+			advice.Do("use another name").
+				Then("to take over its volumes instead, delete the workloads that serve it, which breaks FUSE and nbd mounts").
+				Then("then give it to this Driver").Command(`kubectl annotate csidriver %s %s='{"Namespace":"%s","Name":"%s"}'`,
+				driver.Name, layout.OwnerRefAnnotation, driver.Namespace, driver.Name))
 	}
 
 	// The spec must describe the pods of ceph-csi-operator before any workload is built from it.
@@ -225,14 +228,18 @@ func warningsCondition(texts []string) kit.Condition {
 	if len(texts) == 0 {
 		return kit.Condition{Type: names.ConditionSpecHasWarnings, Status: metav1.ConditionFalse, Reason: "NoWarnings", Message: "no warnings"}
 	}
-	return kit.Condition{Type: names.ConditionSpecHasWarnings, Status: metav1.ConditionTrue, Reason: "SpecHasWarnings", Message: strings.Join(texts, "; ")}
+	var problems []cephv1.Problem
+	for _, text := range texts {
+		problems = append(problems, cephv1.Problem{Reason: "SpecHasWarnings", Severity: cephv1.Warning, Message: text})
+	}
+	return kit.Reporting(names.ConditionSpecHasWarnings, problems...)
 }
 
 // blockDriver completes the plan of a Driver that needs user action.
-func blockDriver(p kit.Plan, status *csiv1.Driver, reason, message, hint string) kit.Plan {
+func blockDriver(p kit.Plan, status *csiv1.Driver, reason, message string, remedy advice.Remedy) kit.Plan {
 	p.Phase = "Failed"
 	status.Status.Message = message
-	p.Await(&kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: time.Minute})
+	p.Await(&kit.Wait{Reason: reason, Message: message, Remedy: remedy, Severity: cephv1.Blocked, For: time.Minute})
 	return p
 }
 

@@ -43,12 +43,15 @@ func (s driverState) report(plan *kit.Plan, driver *csiv1.Driver) {
 		return
 	}
 
-	status.Message = strings.Join(append(pending, s.diagnoses...), "; ")
-	wait := &kit.Wait{Reason: ReasonRollingOut, Message: status.Message, Hint: cephv1.HintOf(status.Message), For: 30 * time.Second}
+	wait := &kit.Wait{Reason: ReasonRollingOut, Message: strings.Join(pending, "; "), For: 30 * time.Second}
 	if s.podsFailing {
 		wait.Reason = ReasonPodsFailing
-		wait.Blocked = true
+		wait.Severity = cephv1.Blocked
 	}
+	for _, diagnosis := range s.diagnoses {
+		wait.Problem = wait.Because(&diagnosis)
+	}
+	status.Message = wait.Problem.String()
 	plan.Await(wait)
 }
 

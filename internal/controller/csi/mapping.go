@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller/csi/plan"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
@@ -245,29 +245,25 @@ func (*mappingReporter) Plan(obj *csiv1.ClientProfileMapping, state mappingState
 
 	plan.Phase = "Pending"
 	status.Status.Message = "being written to " + clusterconfig.MappingKey
-	plan.Await(&kit.Wait{Reason: ReasonPublishing, Message: status.Status.Message, Object: "ConfigMap " + clusterconfig.ConfigMapName})
-	plan.Conditions = append(plan.Conditions, kit.Condition{
-		Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: plan.Wait.Message,
-	})
+	plan.Await(&kit.Wait{Reason: ReasonPublishing, Message: status.Status.Message})
+	plan.Conditions = append(plan.Conditions, notReady(plan.Wait))
 	return plan
 }
 
 // consistencyCondition reports the contradictions in which the ClientProfileMapping with this name takes part.
 func consistencyCondition(name string, contradictions []clusterconfig.Contradiction) kit.Condition {
-	var texts []string
+	var problems []cephv1.Problem
 	for _, contradiction := range contradictions {
-		for _, object := range contradiction.Objects {
-			if object == name {
-				texts = append(texts, contradiction.Text)
-			}
+		if slices.Contains(contradiction.Objects, name) {
+			message := contradiction.Text + ": drivers try one after the other, so a volume may be looked up in the wrong pool"
+			problems = append(problems, cephv1.Problem{Reason: "ConflictingPoolPairs", Severity: cephv1.Warning, Message: message})
 		}
 	}
 
-	if len(texts) == 0 {
+	if len(problems) == 0 {
 		return kit.Condition{Type: names.ConditionConsistent, Status: metav1.ConditionTrue, Reason: "NoConflicts", Message: "no pool pair contradicts another"}
 	}
-	return kit.Condition{Type: names.ConditionConsistent, Status: metav1.ConditionFalse, Reason: "ConflictingPoolPairs",
-		Message: strings.Join(texts, "; ") + ": drivers try one after the other, so a volume may be looked up in the wrong pool"}
+	return kit.Reporting(names.ConditionConsistent, problems...)
 }
 
 // Teardown implements kit.Controller. It waits for the volumes that need a pair which no other mapping has.

@@ -12,8 +12,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -115,39 +117,38 @@ func (c *operatorConfigController) findVolumes(
 func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, state operatorConfigState) kit.Plan {
 	status := obj.DeepCopy()
 	plan := kit.Plan{Status: status, Phase: "Ready"}
-	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: "InUse"}
 	status.Status.Drivers = 0
+	var ready kit.Condition
 
 	switch {
 	case client.ObjectKeyFromObject(obj) != state.inUse:
 		plan.Phase = "Ignored"
-		ready.Status = metav1.ConditionFalse
-		ready.Reason = "NotInUse"
 		status.Status.Message = fmt.Sprintf("not in use: the operator reads %s", state.inUse)
+		ready = kit.Reporting(names.ConditionReady, cephv1.Problem{Reason: "NotInUse", Severity: cephv1.Warning, Message: status.Status.Message})
 	case !state.imageSetExists:
 		name := obj.Spec.DriverSpecDefaults.ImageSet.Name
 		plan.Phase = "Failed"
-		ready.Status = metav1.ConditionFalse
-		ready.Reason = ReasonImageSetNotFound
 		status.Status.Message = fmt.Sprintf("image set ConfigMap %s/%s not found", obj.Namespace, name)
 		plan.Await(&kit.Wait{
-			Reason:  ReasonImageSetNotFound,
-			Message: status.Status.Message,
-			Hint:    "create it, or change spec.driverSpecDefaults.imageSet",
-			Blocked: true,
-			For:     10 * time.Minute,
+			Reason:   ReasonImageSetNotFound,
+			Message:  status.Status.Message,
+			Remedy:   advice.Do("create it, or change spec.driverSpecDefaults.imageSet"),
+			Severity: cephv1.Blocked,
+			For:      10 * time.Minute,
 		})
+		ready = notReady(plan.Wait)
 	default:
 		status.Status.Drivers = int32(state.drivers)
 		status.Status.Message = fmt.Sprintf("provides defaults for %d drivers", state.drivers)
+		ready = kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: "InUse", Message: status.Status.Message}
 	}
-	ready.Message = status.Status.Message
 
 	ignored := kit.Condition{Type: names.ConditionSettingsIgnored}
 	if log := obj.Spec.Log; log != nil && log.Verbosity > 0 {
-		ignored.Status = metav1.ConditionTrue
-		ignored.Reason = "Unsupported"
-		ignored.Message = "spec.log.verbosity has no effect: set ROOK_LOG_LEVEL for the operator, or spec.driverSpecDefaults.log for drivers"
+		ignored = kit.Reporting(names.ConditionSettingsIgnored, cephv1.Problem{
+			Reason: "Unsupported", Severity: cephv1.Warning, Message: "spec.log.verbosity has no effect",
+			Remedy: advice.Do("set ROOK_LOG_LEVEL for the operator, or spec.driverSpecDefaults.log for drivers"),
+		})
 	}
 
 	plan.Conditions = []kit.Condition{ready, ignored}
@@ -156,6 +157,12 @@ func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, state operatorC
 
 // Teardown implements kit.Controller. The defaults stay in effect while it waits.
 func (*operatorConfigController) Teardown(_ *csiv1.OperatorConfig, s operatorConfigState) kit.Plan {
-	remedy := "put its settings into the Drivers, or set the annotation " + names.ForceDeletionAnnotation + "=true to do without them"
-	return kit.Plan{Wait: s.blockingVolumes.Blockers().Wait(remedy)}
+	if len(s.blockingVolumes) == 0 {
+		return kit.Plan{}
+	}
+
+	// The remedy deletes nothing, and is the same for every kind of volume.
+	volumes := kit.Blockers{{Kind: s.blockingVolumes.Blockers().String(), Empty: true}}
+	remedy := advice.Do("put its settings into the Drivers, or set the annotation " + names.ForceDeletionAnnotation + "=true to do without them")
+	return kit.Plan{Wait: volumes.Wait(remedy)}
 }

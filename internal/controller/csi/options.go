@@ -11,6 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Options configures the CSI controllers.
@@ -59,4 +60,9 @@ func filesKey(namespace string) kit.Key {
 // toFiles maps an object to the ConfigMap ceph-csi-config of its namespace.
 func toFiles(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
 	return []kit.Key{filesKey(obj.GetNamespace())}
+}
+
+// notReady returns the condition Ready of a resource that waits.
+func notReady(wait *kit.Wait) kit.Condition {
+	return kit.Reporting(names.ConditionReady, wait.Problems()...)
 }

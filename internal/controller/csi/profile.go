@@ -10,7 +10,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/csi/plan"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
@@ -157,16 +159,14 @@ func (*profileController) Plan(profile *csiv1.ClientProfile, state profileState)
 	out := kit.Plan{Status: status}
 	switch {
 	case state.files.Broken != nil:
-		return failProfile(out, status, ReasonConfigInvalid, prefixConfigMap+state.files.Broken.Error(),
-			"fix the file, or delete the key "+clusterconfig.ConfigKey+" of ConfigMap "+clusterconfig.ConfigMapName+
-				" to regenerate it, which drops the entries that others have added")
+		return failProfile(out, status, ReasonConfigInvalid, prefixConfigMap+state.files.Broken.Error(), repairConfig)
 	case state.connection == nil:
 		return failProfile(out, status, ReasonConnectionNotFound,
 			fmt.Sprintf("%sCephConnection '%s' not found", prefixConnection, profile.Spec.CephConnectionRef.Name),
-			"create it, or change spec.cephConnectionRef")
+			advice.Do("create it, or change spec.cephConnectionRef"))
 	}
 	if wait := awaitEdit(state.blockingVolumes, "spec", "change the subvolume group or a RADOS namespace"); wait != nil {
-		out = failProfile(out, status, wait.Reason, wait.Message, wait.Hint)
+		out = failProfile(out, status, wait.Reason, wait.Message, wait.Remedy)
 		out.Wait.For = wait.For
 		return out
 	}
@@ -175,8 +175,8 @@ func (*profileController) Plan(profile *csiv1.ClientProfile, state profileState)
 	if !state.files.Config.Holds(record) {
 		out.Phase = csiv1.ClientProfilePhasePending
 		status.Status.Message = messagePublishing
-		out.Wait = &kit.Wait{Reason: ReasonPublishing, Message: messagePublishing, Object: "ConfigMap " + clusterconfig.ConfigMapName}
-		out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: messagePublishing}}
+		out.Wait = &kit.Wait{Reason: ReasonPublishing, Message: messagePublishing}
+		out.Conditions = []kit.Condition{notReady(out.Wait)}
 		return out
 	}
 
@@ -190,11 +190,11 @@ func (*profileController) Plan(profile *csiv1.ClientProfile, state profileState)
 }
 
 // failProfile completes the plan of a profile that needs user action.
-func failProfile(out kit.Plan, status *csiv1.ClientProfile, reason, message, hint string) kit.Plan {
+func failProfile(out kit.Plan, status *csiv1.ClientProfile, reason, message string, remedy advice.Remedy) kit.Plan {
 	out.Phase = csiv1.ClientProfilePhaseFailed
 	status.Status.Message = message
-	out.Wait = &kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: 10 * time.Minute}
-	out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: reason, Message: message, Hint: hint}}
+	out.Wait = &kit.Wait{Reason: reason, Message: message, Remedy: remedy, Severity: cephv1.Blocked, For: 10 * time.Minute}
+	out.Conditions = []kit.Condition{notReady(out.Wait)}
 	return out
 }
 
@@ -211,7 +211,7 @@ func (*profileController) Teardown(profile *csiv1.ClientProfile, state profileSt
 		return kit.Plan{Wait: awaitDeletion(state.blockingVolumes)}
 	}
 	if referrers := plan.Referrers(profile.Name, state.replications); len(referrers) > 0 {
-		return failProfile(out, status, ReasonReferenced, plan.BlockedMessage(referrers), "delete them first")
+		return failProfile(out, status, ReasonReferenced, plan.BlockedMessage(referrers), advice.Do("delete them first"))
 	}
 
 	// The finalizer stays until configWriter has removed the record.
@@ -220,8 +220,8 @@ func (*profileController) Teardown(profile *csiv1.ClientProfile, state profileSt
 	if hasRecord && !inUse {
 		out.Phase = csiv1.ClientProfilePhasePending
 		status.Status.Message = messageRemovingEntry
-		out.Wait = &kit.Wait{Reason: ReasonRemoving, Message: messageRemovingEntry, Object: "ConfigMap " + clusterconfig.ConfigMapName}
-		out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonRemoving, Message: messageRemovingEntry}}
+		out.Wait = &kit.Wait{Reason: ReasonRemoving, Message: messageRemovingEntry}
+		out.Conditions = []kit.Condition{notReady(out.Wait)}
 		return out
 	}
 	return kit.Plan{Do: state.disownActions}

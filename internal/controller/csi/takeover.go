@@ -3,7 +3,6 @@ package csi
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -12,14 +11,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Reasons of a Driver that replaces pods which Rook runs itself.
@@ -125,7 +125,7 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 	// Our pods could not reach the clusters yet, so Rook's pods keep running.
 	case !takeover.Imported:
 		wait := step("waiting until ConfigMap " + clusterconfig.ConfigMapName + " has the clusters of Rook's pods")
-		wait.Hint = "if this lasts, run kubectl castellan why clientprofile/NAME for each in kubectl get clientprofiles --all-namespaces"
+		wait.Remedy = advice.Do("find the ClientProfile that is not ready").Command("kubectl get clientprofiles --all-namespaces")
 		wait.For = prerequisitePoll
 		return nil, wait
 	case takeover.HasNodePlugin && s.daemonSet != nil:
@@ -171,16 +171,13 @@ func stopPods(pods []corev1.Pod) (actions []kit.Action) {
 }
 
 func takeoverBlocked(blockers []former.Blocker) *kit.Wait {
-	var problems, hints []string
+	var report kit.Plan
 	for _, b := range blockers {
-		problems = append(problems, kit.Name(b.Object)+": "+b.Problem)
-		hints = append(hints, b.Hint)
+		report.Await(&kit.Wait{
+			Reason: ReasonTakeoverBlocked, Severity: cephv1.Blocked, For: time.Minute,
+			Message: "Rook's pods keep serving this driver: " + kit.Name(b.Object) + ": " + b.Problem,
+			Remedy:  b.Remedy.Guide("reference/csi-takeover.md"),
+		})
 	}
-	return &kit.Wait{
-		Reason:  ReasonTakeoverBlocked,
-		Message: "Rook's pods keep serving this driver: " + kit.FewOf(problems, "; "),
-		Hint:    strings.Join(slices.Compact(hints), "; ") + "; see " + names.DocsURL + "reference/csi-takeover.md",
-		Blocked: true,
-		For:     time.Minute,
-	}
+	return report.Wait
 }

@@ -11,6 +11,7 @@ import (
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/csi/plan"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
@@ -24,8 +25,8 @@ import (
 // volumePoll is how often the volumes that hold a change back are read again. They are not watched.
 const volumePoll = 10 * time.Second
 
-// forceHint ends the remedy of a change that waits for volumes. Forcing it destroys no data.
-const forceHint = "or set the annotation " + names.ForceDeletionAnnotation + "=true to go on, after which they cannot be mounted"
+// orForce ends the remedy of a change that waits for volumes. Forcing it destroys no data.
+const orForce = "or set the annotation " + names.ForceDeletionAnnotation + "=true to go on, after which they cannot be mounted"
 
 // volumeFinder finds the PersistentVolumes that a deletion or an edit of a CSI resource would make unusable. It reads them
 // live, and only while there is such a change.
@@ -91,14 +92,14 @@ func (f volumeFinder) ofDriver(ctx context.Context, driver *csiv1.Driver, match 
 
 // awaitDeletion returns the wait of a Driver or profile that is being deleted, or nil if no volume needs it.
 func awaitDeletion(blockingVolumes consumers.List) *kit.Wait {
-	return blockingVolumes.Blockers().Wait("delete them, " + forceHint)
+	return blockingVolumes.Blockers().Wait(advice.Do("delete them, " + orForce))
 }
 
 // awaitEdit returns the wait of an edit of a Driver or profile, or nil if no volume needs what the edit takes away.
 func awaitEdit(blockingVolumes consumers.List, field, change string) *kit.Wait {
 	wait := blockingVolumes.WaitToEdit(field, change)
 	if wait != nil {
-		wait.Hint = "revert the edit, " + forceHint
+		wait.Remedy = advice.Do("revert the edit, " + orForce)
 	}
 	return wait
 }

@@ -9,7 +9,9 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -69,15 +71,15 @@ func (c *driverController) findAccount(ctx context.Context, namespace string, ca
 // missingPrerequisite returns what the pods lack, or nil. Workloads are not written meanwhile, because that
 // would replace working pods by pods that cannot start.
 func (s driverState) missingPrerequisite(namespace string) *kit.Wait {
-	wait := &kit.Wait{Blocked: true, For: prerequisitePoll}
+	wait := &kit.Wait{Severity: cephv1.Blocked, For: prerequisitePoll}
 	switch {
 	case len(s.missingServiceAccounts) > 0:
 		wait.Reason = ReasonServiceAccountNotFound
-		wait.Hint = "apply the RBAC manifests of the driver, or set serviceAccountName"
+		wait.Remedy = advice.Do("apply the RBAC manifests of the driver, or set serviceAccountName")
 		wait.Message = fmt.Sprintf("ServiceAccount %s not found in namespace %s", strings.Join(s.missingServiceAccounts, " and "), namespace)
 	case s.missingKMS != "":
 		wait.Reason = ReasonKMSConfigNotFound
-		wait.Hint = "create it, or change spec.encryption.configMapName"
+		wait.Remedy = advice.Do("create it, or change spec.encryption.configMapName")
 		wait.Message = fmt.Sprintf("ConfigMap %s with key %s not found in namespace %s", s.missingKMS, layout.KMSKey, namespace)
 	default:
 		return nil

@@ -251,7 +251,7 @@ func TestCephUnreachableDuringDrain(t *testing.T) {
 func TestBadPattern(t *testing.T) {
 	cl := &cephv1.CephCluster{Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: new(true), PGHealthyRegex: "("}}}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Version: "20.2.4-0"}
-	if w := (&Controller{}).Plan(cl, Observed{ManagesPDBs: true}).Wait; w == nil || !w.Blocked || !strings.Contains(w.Message, "spec.disruptionManagement.pgHealthyRegex") {
+	if w := (&Controller{}).Plan(cl, Observed{ManagesPDBs: true}).Wait; w == nil || !w.NeedsPerson() || !strings.Contains(w.Message, "spec.disruptionManagement.pgHealthyRegex") {
 		t.Errorf("wait = %v, want a blocked one that names spec.disruptionManagement.pgHealthyRegex", w)
 	}
 }

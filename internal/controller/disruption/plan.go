@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -87,10 +88,10 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if _, err := regexp.Compile(settings.PGHealthyRegex); err != nil {
 		// This is a wait and not a terminal error, because such an error would end the polling that keeps the PDB current.
 		plan.Await(&kit.Wait{
-			Reason:  kit.ReasonInvalidSpec,
-			Message: "spec.disruptionManagement.pgHealthyRegex is ignored: " + err.Error(),
-			Blocked: true,
-			For:     budget.Poll,
+			Reason:   kit.ReasonInvalidSpec,
+			Message:  "spec.disruptionManagement.pgHealthyRegex is ignored: " + err.Error(),
+			Severity: cephv1.Blocked,
+			For:      budget.Poll,
 		})
 	}
 	return plan
@@ -101,11 +102,11 @@ func unguardedCondition(settings cephv1.DisruptionManagementSpec, observed Obser
 	if observed.ManagesPDBs || settings.ManagePodBudgets != nil {
 		return kit.Condition{Type: names.ConditionDrainsUnguarded}
 	}
-	return kit.Condition{
-		Type: names.ConditionDrainsUnguarded, Status: metav1.ConditionTrue, Reason: "NoPodBudgets",
+	return kit.Reporting(names.ConditionDrainsUnguarded, cephv1.Problem{
+		Reason: "NoPodBudgets", Severity: cephv1.Warning,
 		Message: "nothing holds up a node drain, so two drains in a row can stop all I/O",
-		Hint:    "set spec.disruptionManagement.managePodBudgets to true, or to false to accept that",
-	}
+		Remedy:  advice.Do("set spec.disruptionManagement.managePodBudgets to true, or to false to accept that"),
+	})
 }
 
 // readFailure returns why Ceph could not be read, or nil. evictions.NoOut is nil if it could not.
@@ -234,9 +235,9 @@ func budgetWait(cl *cephv1.CephCluster, holders []string, evictions budget.Evict
 			restriction = "only OSDs of node " + evictions.Offered + " may be evicted: "
 		}
 		parts = append(parts, restriction+cause.Message)
-		wait.Hint = cause.Hint
-		wait.Object = cause.Object
-		wait.Blocked = cause.Blocked
+		wait.Remedy = cause.Remedy
+		wait.Subject = cause.Subject
+		wait.Severity = cause.Severity
 
 		// The wait takes the cause's reason if nobody holds the budget, or if a cordoned node is refused for a cause of its own.
 		drainWaits := evictions.Blocked != nil && len(evictions.Waiting) > 0

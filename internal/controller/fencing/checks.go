@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
@@ -38,15 +39,22 @@ const (
 	reportTime = time.Minute
 )
 
-// explanation is what happens next with a node, or what prevents it.
-type explanation struct{ Reason, Message, Hint string }
+// blocked explains a node that needs a person.
+func blocked(reason, message string, remedy advice.Remedy) cephv1.Problem {
+	return cephv1.Problem{Reason: reason, Severity: cephv1.Blocked, Message: message, Remedy: remedy}
+}
+
+// waiting explains what happens next with a node.
+func waiting(reason, message string) cephv1.Problem {
+	return cephv1.Problem{Reason: reason, Severity: cephv1.Waiting, Message: message}
+}
 
 // A check returns why a node may not be fenced and released now, or nil. Each check is named after what must be true for it
 // to pass, so daemonsAreDown refuses the fence if a daemon is up.
-type check func(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation
+type check func(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *cephv1.Problem
 
 // refusal runs all checks for the given cause. It returns why the fence may not begin now, or nil.
-func (s Observed) refusal(cl *cephv1.CephCluster, suspect *suspect, why cause) *explanation {
+func (s Observed) refusal(cl *cephv1.CephCluster, suspect *suspect, why cause) *cephv1.Problem {
 	return s.firstRefusal(cl, suspect, append(checksBeforeLookup(why), checksAfterLookup(why)...)...)
 }
 
@@ -84,7 +92,7 @@ func checksAfterLookup(why cause) []check {
 	return nil
 }
 
-func (s Observed) firstRefusal(cl *cephv1.CephCluster, suspect *suspect, checks ...check) *explanation {
+func (s Observed) firstRefusal(cl *cephv1.CephCluster, suspect *suspect, checks ...check) *cephv1.Problem {
 	for _, check := range checks {
 		if refused := check(s, cl, suspect); refused != nil {
 			return refused
@@ -93,36 +101,37 @@ func (s Observed) firstRefusal(cl *cephv1.CephCluster, suspect *suspect, checks 
 	return nil
 }
 
-func fenceHint(cl *cephv1.CephCluster, node string) string {
-	return fmt.Sprintf("to move its volumes now, run kubectl castellan -n %s node fence %s", cl.Namespace, node)
+func fenceRemedy(cl *cephv1.CephCluster, node string) advice.Remedy {
+	return advice.Do("move its volumes now").Plugin(cl.Namespace, "node fence %s", node)
 }
 
-func removeHint(cl *cephv1.CephCluster, node string) string {
-	return fmt.Sprintf("if the machine is gone for good, run kubectl castellan -n %s node remove %s", cl.Namespace, node)
+func removeRemedy(cl *cephv1.CephCluster, node string) advice.Remedy {
+	return advice.Do("if the machine is gone for good, remove it").Plugin(cl.Namespace, "node remove %s", node)
 }
 
-func unfenceCommand(cl *cephv1.CephCluster, node string) string {
-	return fmt.Sprintf("kubectl castellan -n %s node unfence %s", cl.Namespace, node)
+// unfenceRemedy lifts the fence of a node. when says what must be true first.
+func unfenceRemedy(cl *cephv1.CephCluster, node string, when advice.Text) advice.Remedy {
+	return advice.Do("%s, lift its fence", when).Plugin(cl.Namespace, "node unfence %s", node)
 }
 
-// taintCommand sets the operator's own taint, which mons and OSDs tolerate.
-func taintCommand(node string) string {
+// taintRemedy sets the operator's own taint, which mons and OSDs tolerate.
+func taintRemedy(node string) advice.Remedy {
 	taint := podspec.FenceTaint()
-	return fmt.Sprintf("kubectl taint node %s %s", node, taint.ToString())
+	return advice.Do("taint it").Command("kubectl taint node %s %s=%s:%s", node, taint.Key, taint.Value, taint.Effect)
 }
 
-func untaintCommand(node string) string {
-	return fmt.Sprintf("kubectl taint node %s %s-", node, corev1.TaintNodeOutOfService)
+func untaintRemedy(node string, text advice.Text) advice.Remedy {
+	return advice.Do(text).Command("kubectl taint node %s %s-", node, corev1.TaintNodeOutOfService)
 }
 
-// powerOffHint returns the advice for a node whose volumes the blocklist cannot protect. It asks for the taint only if the
+// powerOffRemedy returns the advice for a node whose volumes the blocklist cannot protect. It asks for the taint only if the
 // volumes are not moving yet.
-func (s Observed) powerOffHint(cl *cephv1.CephCluster, node string) string {
-	const powerOff = "make sure that the machine is off"
+func (s Observed) powerOffRemedy(cl *cephv1.CephCluster, node string) advice.Remedy {
+	powerOff := advice.Do("make sure that the machine is off")
 
 	// Without a Node, the operator can never see that the machine is off or has rebooted. Only `node remove` ends the report then.
 	if s.Nodes[node] == nil {
-		return powerOff + "; " + removeHint(cl, node)
+		return powerOff.And(removeRemedy(cl, node))
 	}
 	if outOfService(s.Nodes[node]) {
 		return powerOff
@@ -131,16 +140,16 @@ func (s Observed) powerOffHint(cl *cephv1.CephCluster, node string) string {
 }
 
 // notInMaintenance spares a node that the user has announced to be down.
-func notInMaintenance(_ Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+func notInMaintenance(_ Observed, cl *cephv1.CephCluster, suspect *suspect) *cephv1.Problem {
 	if !slices.Contains(downtime.Nodes(cl), suspect.Name) {
 		return nil
 	}
 
 	if len(suspect.HeldVolumes) == 0 {
-		hint := fmt.Sprintf("start it when the work is done, and then run kubectl castellan -n %s node maintenance stop %s", cl.Namespace, suspect.Name)
-		return &explanation{"InMaintenance", "it is in maintenance", hint}
+		remedy := advice.Do("start it when the work is done, and end the maintenance").Plugin(cl.Namespace, "node maintenance stop %s", suspect.Name)
+		return &cephv1.Problem{Reason: "InMaintenance", Severity: cephv1.Warning, Message: "it is in maintenance", Remedy: remedy}
 	}
-	return &explanation{"InMaintenance", "it is in maintenance and holds volume " + kit.Few(suspect.HeldVolumes), fenceHint(cl, suspect.Name)}
+	return new(blocked("InMaintenance", "it is in maintenance and holds volume "+kit.Few(suspect.HeldVolumes), fenceRemedy(cl, suspect.Name)))
 }
 
 // domainOf returns a node's zone, or else its name.
@@ -153,7 +162,7 @@ func domainOf(node *corev1.Node) string {
 //
 // A fence therefore counts until it is lifted, even if its node has returned. The fence of a deleted or replaced machine
 // does not count, and neither does a node that was lost at another time.
-func fewNodesAreLost(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+func fewNodesAreLost(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *cephv1.Problem {
 	_, lostAt := kube.NodeReadiness(observed.Nodes[suspect.Name])
 	var lost, fenced []string
 	domains := sets.New[string]()
@@ -183,14 +192,15 @@ func fewNodesAreLost(observed Observed, cl *cephv1.CephCluster, suspect *suspect
 		return nil
 	case len(fenced) > 0:
 		message := "too many nodes would be lost or fenced, because these are still fenced: " + kit.Few(fenced)
-		return &explanation{"ManyNodesFenced", message, "reboot those nodes, or delete the Node of one that is gone for good; " + fenceHint(cl, suspect.Name)}
+		return new(blocked("ManyNodesFenced", message,
+			advice.Do("reboot those nodes, or delete the Node of one that is gone for good").Otherwise(fenceRemedy(cl, suspect.Name))))
 	}
 	message := fmt.Sprintf("%d nodes were lost together (%s), so the network or the API server may be at fault", len(lost), kit.Few(lost))
-	return &explanation{"ManyNodesLost", message, fenceHint(cl, suspect.Name)}
+	return new(blocked("ManyNodesLost", message, fenceRemedy(cl, suspect.Name)))
 }
 
 // daemonsAreDown spares a node whose OSD is up or whose mon is in quorum, because that machine still runs and reaches Ceph.
-func daemonsAreDown(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+func daemonsAreDown(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *cephv1.Problem {
 	var alive []string
 	for i := range observed.Pods {
 		pod := &observed.Pods[i]
@@ -209,7 +219,7 @@ func daemonsAreDown(observed Observed, cl *cephv1.CephCluster, suspect *suspect)
 		return nil
 	}
 	message := "Ceph still hears from its " + kit.Few(sortedUnion(alive)) + ", so only its kubelet may have failed"
-	return &explanation{"StillConnected", message, "repair the kubelet, or " + fenceHint(cl, suspect.Name)}
+	return new(blocked("StillConnected", message, advice.Do("repair the kubelet").Otherwise(fenceRemedy(cl, suspect.Name))))
 }
 
 // isReplaced reports whether a terminating pod has a running successor on another node. What Ceph hears from that daemon
@@ -223,16 +233,16 @@ func (s Observed) isReplaced(pod *corev1.Pod) bool {
 }
 
 // clientsAreDisconnected spares a node whose mounts Ceph still hears from, because a fence would break applications that still work.
-func clientsAreDisconnected(_ Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+func clientsAreDisconnected(_ Observed, cl *cephv1.CephCluster, suspect *suspect) *cephv1.Problem {
 	if suspect.Writers.Live == "" {
 		return nil
 	}
-	return &explanation{"StillConnected", suspect.Writers.Live, fenceHint(cl, suspect.Name)}
+	return new(blocked("StillConnected", suspect.Writers.Live, fenceRemedy(cl, suspect.Name)))
 }
 
 // hadTimeToUnmount spares a running machine whose Node was deleted. Its kubelet stops the pods and unmounts their
 // volumes, and a fence would discard what they have not written yet.
-func hadTimeToUnmount(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+func hadTimeToUnmount(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *cephv1.Problem {
 	// A session with a mon may belong to a client that has gone silent, but also to a read-only image or to an unmount in
 	// progress, so it counts as a sign of life. It does not count if a volume shows a lock or a stale session with an MDS,
 	// which only a silent client leaves behind.
@@ -247,13 +257,13 @@ func hadTimeToUnmount(observed Observed, cl *cephv1.CephCluster, suspect *suspec
 
 	due := observed.deletedAt(suspect.Name).Add(unmountTime)
 	message := fmt.Sprintf("its Node is deleted, but %s; it is fenced at %s unless it has unmounted", signOfLife, due.UTC().Format(time.RFC3339))
-	return &explanation{"StillConnected", message, "restart its kubelet to register it again, or " + fenceHint(cl, suspect.Name)}
+	return new(blocked("StillConnected", message, advice.Do("restart its kubelet to register it again").Otherwise(fenceRemedy(cl, suspect.Name))))
 }
 
 // isNotUnmounting spares a Ready node. Under the taint, Kubernetes detaches a volume as soon as its pod has ended, and a fence
 // would discard what the unmount has not written yet. A mount that Ceph does not hear from cannot finish its unmount, however:
 // it would write when its network returns.
-func isNotUnmounting(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+func isNotUnmounting(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *cephv1.Problem {
 	if !isReady(observed.Nodes[suspect.Name]) || observed.isFencedByDriver(suspect) {
 		return nil
 	}
@@ -267,7 +277,7 @@ func isNotUnmounting(observed Observed, cl *cephv1.CephCluster, suspect *suspect
 	}
 
 	message := "it is tainted out-of-service, and has not yet unmounted the detached volume " + kit.Few(sortedUnion(suspect.Detached))
-	return &explanation{"Unmounting", message, "if this lasts for more than a few minutes, reboot it"}
+	return &cephv1.Problem{Reason: "Unmounting", Severity: cephv1.Waiting, Message: message, Remedy: advice.Do("reboot it")}
 }
 
 // mayStillUnmount reports whether a Node was deleted so recently that its kubelet may still be unmounting.
@@ -276,7 +286,7 @@ func (s Observed) mayStillUnmount(suspect *suspect) bool {
 }
 
 // clientsAreKnown refuses a fence that may miss a writer.
-func clientsAreKnown(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+func clientsAreKnown(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *cephv1.Problem {
 	volumes, why := observed.unknownWriters(suspect)
 
 	var problem string
@@ -290,7 +300,7 @@ func clientsAreKnown(observed Observed, cl *cephv1.CephCluster, suspect *suspect
 	default:
 		return nil
 	}
-	return &explanation{"AddressUnknown", problem, observed.powerOffHint(cl, suspect.Name)}
+	return new(blocked("AddressUnknown", problem, observed.powerOffRemedy(cl, suspect.Name)))
 }
 
 // unknownWriters names the volumes that may have a writer outside the node's known addresses, and says why.
@@ -336,12 +346,12 @@ func (s Observed) suspiciousAddresses(node string) []netip.Addr {
 }
 
 // addressesAreItsOwn refuses a fence if another node has one of the addresses, as nodes behind NAT do.
-func addressesAreItsOwn(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+func addressesAreItsOwn(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *cephv1.Problem {
 	others := observed.othersByAddress(suspect.Name)
 	for _, ip := range observed.addressesOf(suspect.Name) {
 		if other, shared := others[ip]; shared {
 			message := fmt.Sprintf("its address %s is also that of node %s, which a fence would cut off", ip, other)
-			return &explanation{"AddressShared", message, observed.powerOffHint(cl, suspect.Name)}
+			return new(blocked("AddressShared", message, observed.powerOffRemedy(cl, suspect.Name)))
 		}
 	}
 	return nil
@@ -386,32 +396,32 @@ func (s Observed) othersByAddress(node string) map[netip.Addr]string {
 
 // noForeignVolumes refuses an automatic fence if the taint, which releases all volumes of a node, would release a volume
 // that this cluster's blocklist does not protect.
-func noForeignVolumes(_ Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+func noForeignVolumes(_ Observed, cl *cephv1.CephCluster, suspect *suspect) *cephv1.Problem {
 	if len(suspect.ForeignVolumes) == 0 {
 		return nil
 	}
 	message := "the taint would also release volume " + kit.Few(suspect.ForeignVolumes) + ", which this cluster cannot fence"
-	return &explanation{"OtherVolumesAttached", message, "make sure that the machine is off, then " + fenceHint(cl, suspect.Name)}
+	return new(blocked("OtherVolumesAttached", message, advice.Do("make sure that the machine is off").And(fenceRemedy(cl, suspect.Name))))
 }
 
 // mayTaint refuses an automatic fence that would break the node's mounts without being able to move its volumes.
-func mayTaint(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+func mayTaint(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *cephv1.Problem {
 	if observed.MayTaint {
 		return nil
 	}
-	hint := "set enableNodeFencing in the chart rook-ceph or apply node-fencing.yaml from the release's manifests; " + fenceHint(cl, suspect.Name)
-	return &explanation{"PermissionMissing", "the operator may not taint Nodes", hint}
+	grant := advice.Do("set enableNodeFencing in the chart rook-ceph or apply node-fencing.yaml from the release's manifests")
+	return new(blocked("PermissionMissing", "the operator may not taint Nodes", grant.Otherwise(fenceRemedy(cl, suspect.Name))))
 }
 
 // noOtherDomainIsMoving lets the volumes of one failure domain move at a time. A detach that is stuck delays the next domain
 // for at most detachTime.
-func noOtherDomainIsMoving(observed Observed, _ *cephv1.CephCluster, suspect *suspect) *explanation {
+func noOtherDomainIsMoving(observed Observed, _ *cephv1.CephCluster, suspect *suspect) *cephv1.Problem {
 	for _, name := range slices.Sorted(maps.Keys(observed.Fences)) {
 		other := observed.Fences[name].Value
 		node := observed.Nodes[name]
 		moving := observed.Now.Sub(other.Since) < detachTime && len(observed.oldAttachments(other)) > 0
 		if moving && node != nil && domainOf(node) != domainOf(observed.Nodes[suspect.Name]) {
-			return &explanation{Reason: "WaitingForOtherNode", Message: "the volumes of node " + name + " move first"}
+			return new(waiting("WaitingForOtherNode", "the volumes of node "+name+" move first"))
 		}
 	}
 	return nil

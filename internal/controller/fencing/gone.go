@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -113,8 +114,8 @@ func (s Observed) retireFenced(cl *cephv1.CephCluster, suspect *suspect, result 
 		result.Next = pollWaiting
 		return result
 	case hasTaint(node, isOurs) && !s.MayTaint:
-		result.Explanation = explanation{"PermissionMissing", "its machine is off for good, but the operator may not remove its taint",
-			"run kubectl delete node " + suspect.Name}
+		result.Explanation = blocked("PermissionMissing", "its machine is off for good, but the operator may not remove its taint",
+			advice.Do("delete its Node").Command("kubectl delete node %s", suspect.Name))
 		return result
 	}
 	return s.keepOnlyClients(suspect, "its machine is off for good")
@@ -137,11 +138,11 @@ func (s Observed) retireUnfenced(cl *cephv1.CephCluster, suspect *suspect, resul
 	return decision{AnsweredAnnotation: names.GoneNodesAnnotation}
 }
 
-func awaitDaemons(cl *cephv1.CephCluster, suspect *suspect) explanation {
-	return explanation{
-		Reason:  "Removing",
+func awaitDaemons(cl *cephv1.CephCluster, suspect *suspect) cephv1.Problem {
+	return cephv1.Problem{
+		Reason: "Removing", Severity: cephv1.Waiting,
 		Message: "its machine is off for good, and it waits for other nodes to take over from " + kit.Few(suspect.PinnedDaemons),
-		Hint:    fmt.Sprintf("add a node if none has room; kubectl castellan -n %s node remove %s --watch shows the progress", cl.Namespace, suspect.Name),
+		Remedy:  advice.Do("add a node if none has room").Then("follow the progress").Plugin(cl.Namespace, "node remove %s --watch", suspect.Name),
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -43,8 +44,9 @@ const (
 // decision is the plan for one node.
 type decision struct {
 	// State is "" if the node is not listed in status.lostNodes.
-	State       cephv1.LostNodeState
-	Explanation explanation
+	State cephv1.LostNodeState
+	// Explanation is what happens next with the node, or what prevents it.
+	Explanation cephv1.Problem
 	// Addresses are shown in status.lostNodes.
 	Addresses []netip.Addr
 	// Steps run in order, and stop at the first failure.
@@ -104,7 +106,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	status := cl.DeepCopy()
 	status.Status.LostNodes = observed.lostNodes(cl, decisions)
 	plan.Status = status
-	plan.Conditions = []kit.Condition{condition(status.Status.LostNodes)}
+	plan.Conditions = []kit.Condition{condition(status.Status.LostNodes, decisions)}
 	return plan
 }
 
@@ -313,7 +315,7 @@ func (s Observed) beginFence(cl *cephv1.CephCluster, suspect *suspect) decision 
 
 	newFence := s.newFence(suspect, addresses, fenceCause)
 	result.NewFence = &newFence
-	result.Explanation = explanation{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
+	result.Explanation = waiting("Blocklisting", "its addresses are being blocklisted")
 
 	// The fence is saved before the first entry is added, so that a crash cannot leave entries that nothing would remove.
 	message := fmt.Sprintf("blocklisting %s of node %s (cause: %s)", kit.Few(addressStrings(addresses)), suspect.Name, fenceCause)
@@ -407,7 +409,7 @@ func (s Observed) narrowTo(clients []cephClient, suspect *suspect, why string) d
 
 	event := kit.Event{Reason: "ClientsBlocklisted", Message: "node " + suspect.Name + " needs no fence: " + why}
 	steps = append(steps, kit.WithEvent{Event: event, Then: kit.Delete{Object: s.Clients[suspect.Name].Object}})
-	return decision{State: cephv1.NodeLost, Explanation: explanation{Reason: "Blocklisting", Message: why}, Steps: steps}
+	return decision{State: cephv1.NodeLost, Explanation: waiting("Blocklisting", why), Steps: steps}
 }
 
 // knownClients returns the clients that a node has, or had when it was lost.
@@ -475,9 +477,9 @@ func (s Observed) pollInterval(cl *cephv1.CephCluster, suspect *suspect) time.Du
 	return pollIdle
 }
 
-func (s Observed) cephUnreachable() explanation {
+func (s Observed) cephUnreachable() cephv1.Problem {
 	message := "its fence cannot be set or confirmed: " + s.CephErr.Error()
-	return explanation{"CephUnreachable", message, "restore the mons' quorum first; no volume can be mounted elsewhere until then"}
+	return blocked("CephUnreachable", message, advice.Do("restore the mons' quorum first; no volume can be mounted elsewhere until then"))
 }
 
 // maintainFence completes a fence, keeps its entries in place, and lifts it when the old mounts are gone.
@@ -500,7 +502,7 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 		case hasTaint(node, isOurs) && s.MayTaint:
 			result.Steps = []kit.Action{removeTaint(node)}
 		default:
-			result.Explanation.Hint = "it has rebooted, so let its daemons start: run " + untaintCommand(suspect.Name)
+			result.Explanation.Remedy = untaintRemedy(suspect.Name, "it has rebooted, so let its daemons start")
 		}
 		return result
 	}
@@ -537,7 +539,7 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 	switch {
 	case len(result.Steps) > 0:
 		result.State = cephv1.NodeLost
-		result.Explanation = explanation{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
+		result.Explanation = waiting("Blocklisting", "its addresses are being blocklisted")
 		return result
 
 	case shared != nil:
@@ -548,8 +550,8 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 	case successorIsLost:
 		// There is one fence for each node name, and this fence does not cover the mounts of the machine that has the name now.
 		result.State = cephv1.NodeLost
-		result.Explanation = explanation{"NameReused", "it cannot be fenced while an earlier machine with its name is",
-			"if the earlier machine is gone for good, run " + unfenceCommand(cl, suspect.Name)}
+		result.Explanation = blocked("NameReused", "it cannot be fenced while an earlier machine with its name is",
+			unfenceRemedy(cl, suspect.Name, "if the earlier machine is gone for good"))
 		return result
 
 	case !current.Complete:
@@ -579,7 +581,7 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 }
 
 // findGap describes an address or a mount that a complete fence does not cover. It returns nil if there is none.
-func (s Observed) findGap(cl *cephv1.CephCluster, suspect *suspect, saved fence) *explanation {
+func (s Observed) findGap(cl *cephv1.CephCluster, suspect *suspect, saved fence) *cephv1.Problem {
 	shared := addressesAreItsOwn(s, cl, suspect)
 	if shared != nil && saved.lacks(s.addressesOf(suspect.Name)) {
 		return shared
@@ -587,7 +589,7 @@ func (s Observed) findGap(cl *cephv1.CephCluster, suspect *suspect, saved fence)
 
 	if len(saved.Missed) > 0 {
 		message := "it was released before Ceph had shown from which address it mounted volume " + kit.Few(saved.Missed)
-		return &explanation{"AddressUnknown", message, s.powerOffHint(cl, suspect.Name)}
+		return new(blocked("AddressUnknown", message, s.powerOffRemedy(cl, suspect.Name)))
 	}
 
 	// Mounts without a VolumeAttachment cannot be found. clientsAreKnown has the message for that.
@@ -599,7 +601,7 @@ func (s Observed) findGap(cl *cephv1.CephCluster, suspect *suspect, saved fence)
 
 // missingEntries returns the addresses of a fence that need an entry. It leaves out the addresses that another node uses
 // too, because an entry would cut that node off, and describes one of them in shared.
-func (s Observed) missingEntries(cl *cephv1.CephCluster, saved fence) (missing []netip.Addr, shared *explanation) {
+func (s Observed) missingEntries(cl *cephv1.CephCluster, saved fence) (missing []netip.Addr, shared *cephv1.Problem) {
 	for _, ip := range withoutLastingEntry(s.Blocklist, saved.Addresses, s.Now) {
 		other := s.othersByAddress(saved.Node)[ip]
 
@@ -615,7 +617,7 @@ func (s Observed) missingEntries(cl *cephv1.CephCluster, saved fence) (missing [
 			continue
 		}
 		message := fmt.Sprintf("its address %s is not blocklisted, because it is now that of node %s", ip, other)
-		shared = &explanation{"AddressShared", message, "make sure that the fenced machine is off, then run " + unfenceCommand(cl, saved.Node)}
+		shared = new(blocked("AddressShared", message, unfenceRemedy(cl, saved.Node, "once you are sure that the fenced machine is off")))
 	}
 	return missing, shared
 }
@@ -667,7 +669,7 @@ func (s Observed) completeFence(cl *cephv1.CephCluster, suspect *suspect, curren
 
 	// The failovers and the release are independent steps, because a failover that Ceph refuses must not hold the volumes back.
 	result.Steps = []kit.Action{append(s.failOver(current.Addresses), release)}
-	result.Explanation = explanation{Reason: "Releasing", Message: "Ceph has confirmed the fence, and its volumes are being released"}
+	result.Explanation = waiting("Releasing", "Ceph has confirmed the fence, and its volumes are being released")
 	return result
 }
 
@@ -712,10 +714,10 @@ func (s Observed) liftAfterReboot(cl *cephv1.CephCluster, suspect *suspect) deci
 	switch {
 	case taintedByOthers(node):
 		result.Next = pollIdle
-		result.Explanation = explanation{"TaintRemains", "it has rebooted, but someone else has tainted it out-of-service",
-			"run " + untaintCommand(suspect.Name)}
+		result.Explanation = blocked("TaintRemains", "it has rebooted, but someone else has tainted it out-of-service",
+			untaintRemedy(suspect.Name, "remove the taint"))
 	case detaching && s.Now.Sub(returnedAt) < detachTime:
-		result.Explanation = explanation{Reason: "Detaching", Message: "it has rebooted, and is unfenced when Kubernetes has detached volume " + kit.Few(attached)}
+		result.Explanation = waiting("Detaching", "it has rebooted, and is unfenced when Kubernetes has detached volume "+kit.Few(attached))
 	default:
 		return s.liftFence(suspect, "it has rebooted")
 	}
@@ -727,7 +729,7 @@ func (s Observed) liftAfterReboot(cl *cephv1.CephCluster, suspect *suspect) deci
 func (s Observed) liftFence(suspect *suspect, why string) decision {
 	saved := s.Fences[suspect.Name]
 	node := s.Nodes[suspect.Name]
-	result := decision{State: cephv1.NodeFenced, Addresses: saved.Value.Addresses, Explanation: explanation{Reason: "Unfencing", Message: why}}
+	result := decision{State: cephv1.NodeFenced, Addresses: saved.Value.Addresses, Explanation: waiting("Unfencing", why)}
 
 	// An entry stays while the fence of another node has the same address.
 	for _, ip := range s.withEntries(saved.Value.Addresses) {
@@ -738,8 +740,8 @@ func (s Observed) liftFence(suspect *suspect, why string) decision {
 
 	if hasTaint(node, isOurs) {
 		if !s.MayTaint {
-			result.Explanation = explanation{"PermissionMissing", why + ", but the operator may no longer remove its taint",
-				"run " + untaintCommand(suspect.Name)}
+			result.Explanation = blocked("PermissionMissing", why+", but the operator may no longer remove its taint",
+				untaintRemedy(suspect.Name, "remove the taint"))
 			return result
 		}
 		result.Steps = append(result.Steps, removeTaint(node))

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -42,11 +43,11 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, suspect *suspect) dec
 		result.Explanation = *maintenance
 
 	case len(suspect.HeldVolumes) == 0:
-		result.Explanation = explanation{"Unreachable", "it is unreachable; it runs Ceph daemons, but uses no volume of this cluster",
-			"start it, or " + removeHint(cl, suspect.Name)}
+		result.Explanation = blocked("Unreachable", "it is unreachable; it runs Ceph daemons, but uses no volume of this cluster",
+			advice.Do("start it").And(removeRemedy(cl, suspect.Name)))
 
 	case timeout == nil:
-		result.Explanation = explanation{"Unreachable", "it is unreachable and holds volume " + kit.Few(suspect.HeldVolumes), fenceHint(cl, suspect.Name)}
+		result.Explanation = blocked("Unreachable", "it is unreachable and holds volume "+kit.Few(suspect.HeldVolumes), fenceRemedy(cl, suspect.Name))
 
 	default:
 		due := s.dueAt(cl, suspect)
@@ -57,7 +58,7 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, suspect *suspect) dec
 
 		message := fmt.Sprintf("it is unreachable and holds volume %s; spec.nodeFencing.timeout ends at %s",
 			kit.Few(suspect.HeldVolumes), due.UTC().Format(time.RFC3339))
-		result.Explanation = explanation{"WaitingForTimeout", message, fenceHint(cl, suspect.Name)}
+		result.Explanation = blocked("WaitingForTimeout", message, fenceRemedy(cl, suspect.Name))
 	}
 	return result
 }
@@ -70,36 +71,37 @@ func servesOnlyItsNode(pod *corev1.Pod) bool {
 }
 
 // describeFenced reports a complete fence of a machine that has not rebooted.
-func (s Observed) describeFenced(cl *cephv1.CephCluster, suspect *suspect, saved fence) explanation {
+func (s Observed) describeFenced(cl *cephv1.CephCluster, suspect *suspect, saved fence) cephv1.Problem {
 	node := s.Nodes[suspect.Name]
 	attached := s.oldAttachments(saved)
-	ifGone := removeHint(cl, suspect.Name)
+	ifGone := removeRemedy(cl, suspect.Name)
 
 	// The cases about attached volumes come before those that ask for a reboot, because applications are waiting for the volumes.
 	// The exception is a node in service, whose kubelet can release the volumes in a drain.
 	switch {
 	case node == nil:
-		return explanation{reasonAwaitingReboot, "its Node is deleted, and Kubernetes moves its volumes six minutes later", ifGone}
+		return blocked(reasonAwaitingReboot, "its Node is deleted, and Kubernetes moves its volumes six minutes later", ifGone)
 	case bootOf(node) != saved.Boot:
-		return explanation{reasonAwaitingReboot, "another machine has taken its name, and the fenced one may still run",
-			"if the fenced machine is gone for good, run " + unfenceCommand(cl, suspect.Name)}
+		return blocked(reasonAwaitingReboot, "another machine has taken its name, and the fenced one may still run",
+			unfenceRemedy(cl, suspect.Name, "if the fenced machine is gone for good"))
 	case inService(node):
 		message := "it has returned and is given pods, but cannot mount volumes until its old mounts are gone"
-		return explanation{reasonAwaitingReboot, message, "run kubectl cordon " + suspect.Name + "; then drain it, reboot it and uncordon it"}
+		return blocked(reasonAwaitingReboot, message,
+			advice.Do("cordon it").Command("kubectl cordon %s", suspect.Name).Then("drain it, reboot it and uncordon it"))
 	case len(attached) > 0 && !outOfService(node):
-		return explanation{"TaintMissing", "it is blocklisted, but keeps volume " + kit.Few(attached) + " until it is tainted", "run " + taintCommand(suspect.Name)}
+		return blocked("TaintMissing", "it is blocklisted, but keeps volume "+kit.Few(attached)+" until it is tainted", taintRemedy(suspect.Name))
 	case len(attached) > 0 && s.Now.Sub(saved.Since) < detachTime:
-		return explanation{Reason: "Detaching", Message: "Kubernetes is detaching volume " + kit.Few(attached)}
+		return waiting("Detaching", "Kubernetes is detaching volume "+kit.Few(attached))
 	case len(attached) > 0:
-		hint := "check kubectl get volumeattachments for the error, and delete any pod that tolerates the taint"
-		return explanation{"DetachStuck", "Kubernetes has not detached volume " + kit.Few(attached), hint}
+		remedy := advice.Do("look for the error").Command("kubectl describe volumeattachments").Then("delete any pod that tolerates the taint")
+		return blocked("DetachStuck", "Kubernetes has not detached volume "+kit.Few(attached), remedy)
 	case isReady(node) && slices.ContainsFunc(s.Pods, func(pod corev1.Pod) bool { return pod.Spec.NodeName == suspect.Name && isMonOrOSD(&pod) }):
 		message := "it has returned and may run mons and OSDs, but cannot mount volumes until its old mounts are gone"
-		return explanation{reasonAwaitingReboot, message, "drain it, reboot it and uncordon it"}
+		return blocked(reasonAwaitingReboot, message, advice.Do("drain it, reboot it and uncordon it"))
 	case isReady(node):
-		return explanation{reasonAwaitingReboot, "it has returned, but cannot mount volumes until its old mounts are gone", "reboot it"}
+		return blocked(reasonAwaitingReboot, "it has returned, but cannot mount volumes until its old mounts are gone", advice.Do("reboot it"))
 	}
-	return explanation{reasonAwaitingReboot, "its volumes are released, and it is unfenced when it has rebooted", "reboot it, or " + ifGone}
+	return blocked(reasonAwaitingReboot, "its volumes are released, and it is unfenced when it has rebooted", advice.Do("reboot it").And(ifGone))
 }
 
 // findBlocklisted reports an unfenced Node that has an address in Ceph's blocklist. Its pod CIDR counts too,
@@ -110,8 +112,8 @@ func (s Observed) findBlocklisted(cl *cephv1.CephCluster, name string) decision 
 		return decision{}
 	}
 
-	var blocked []netip.Addr
-	var hints []string
+	var refused []netip.Addr
+	var remedy advice.Remedy
 	addresses := s.addressesOf(name)
 	for _, entry := range s.Blocklist {
 		hit := slices.DeleteFunc(slices.Clone(addresses), func(ip netip.Addr) bool { return !entry.Prefix.Contains(ip) })
@@ -123,23 +125,24 @@ func (s Observed) findBlocklisted(cl *cephv1.CephCluster, name string) decision 
 			continue
 		}
 
-		blocked = union(blocked, hit)
+		refused = union(refused, hit)
 		other := s.otherFenceOf(hit[0], name)
 		switch {
 		case !entry.Prefix.IsSingleIP():
-			hints = append(hints, fmt.Sprintf("if the range is no longer needed, remove its NetworkFence or run ceph osd blocklist range rm %s", entry.Prefix))
+			remedy = remedy.Then("if the range is no longer needed, remove its NetworkFence, or its entry").
+				Plugin(cl.Namespace, "ceph osd blocklist range rm %s", advice.Text(entry.Prefix.String())) // a parsed range is safe to print
 		case other != "":
-			hints = append(hints, fmt.Sprintf("if the machine of node %s is gone for good, run %s", other, unfenceCommand(cl, other)))
+			remedy = remedy.And(unfenceRemedy(cl, other, advice.Format("if the machine of node %s is gone for good", other)))
 		default:
-			hints = append(hints, "if it has rebooted since it was fenced, run "+unfenceCommand(cl, name))
+			remedy = remedy.And(unfenceRemedy(cl, name, "if it has rebooted since it was fenced"))
 		}
 	}
 
-	if len(blocked) == 0 {
+	if len(refused) == 0 {
 		return decision{}
 	}
-	message := "Ceph blocklists " + kit.Few(addressStrings(blocked)) + ", so its mounts fail"
-	return decision{State: cephv1.NodeBlocklisted, Addresses: blocked, Explanation: explanation{"Blocklisted", message, strings.Join(sortedUnion(hints), "; ")}}
+	message := "Ceph blocklists " + kit.Few(addressStrings(refused)) + ", so its mounts fail"
+	return decision{State: cephv1.NodeBlocklisted, Addresses: refused, Explanation: blocked("Blocklisted", message, slices.Compact(remedy))}
 }
 
 func inPodCIDR(node *corev1.Node, ip netip.Addr) bool {
@@ -190,32 +193,27 @@ func (s Observed) lostNodes(cl *cephv1.CephCluster, decisions map[string]decisio
 
 		list = append(list, cephv1.LostNode{
 			Name: name, State: result.State, Since: since, Addresses: addressStrings(result.Addresses),
-			Reason: result.Explanation.Reason, Message: result.Explanation.Message, Hint: result.Explanation.Hint,
+			Reason: result.Explanation.Reason, Message: result.Explanation.Message, Remedy: result.Explanation.Remedy, Hint: result.Explanation.Hint(),
 		})
 	}
 	return list
 }
 
-// condition describes the most urgent node, and names the others.
-func condition(list []cephv1.LostNode) kit.Condition {
-	if len(list) == 0 {
-		return kit.Condition{Type: names.ConditionNodeLost}
-	}
-
+// condition reports the nodes of status.lostNodes, the most urgent first.
+func condition(list []cephv1.LostNode, decisions map[string]decision) kit.Condition {
 	// A lost node may still write, and a blocklisted node cannot mount. A fenced node only waits for its reboot.
 	urgency := []cephv1.LostNodeState{cephv1.NodeLost, cephv1.NodeBlocklisted, cephv1.NodeFenced}
 	list = slices.SortedStableFunc(slices.Values(list), func(a, b cephv1.LostNode) int {
 		return cmp.Compare(slices.Index(urgency, a.State), slices.Index(urgency, b.State))
 	})
-	first := list[0]
 
-	message := fmt.Sprintf("node %s is %s: %s", first.Name, strings.ToLower(string(first.State)), first.Message)
-	var others []string
-	for _, entry := range list[1:] {
-		others = append(others, entry.Name)
+	var problems []cephv1.Problem
+	for _, entry := range list {
+		problems = append(problems, cephv1.Problem{
+			Reason: "Node" + string(entry.State), Severity: decisions[entry.Name].Explanation.Severity, Subject: "node/" + entry.Name,
+			Message: fmt.Sprintf("node %s is %s: %s", entry.Name, strings.ToLower(string(entry.State)), entry.Message),
+			Remedy:  entry.Remedy,
+		})
 	}
-	if len(others) > 0 {
-		message += "; status.lostNodes also has " + kit.Few(others)
-	}
-	return kit.Condition{Type: names.ConditionNodeLost, Status: metav1.ConditionTrue, Reason: "Node" + string(first.State), Message: message, Hint: first.Hint}
+	return kit.Reporting(names.ConditionNodeLost, problems...)
 }

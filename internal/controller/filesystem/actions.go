@@ -2,12 +2,14 @@ package filesystem
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access/child"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
@@ -24,9 +26,13 @@ func waiting(reason, format string, args ...any) *kit.Wait {
 	return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), For: pollWaiting}
 }
 
-// checkFailed returns the blocking wait for a failed query about what.
+// checkFailed returns the blocking wait for a failed query about what. An err from kit.Waiting brings its remedy.
 func checkFailed(what string, err error) *kit.Wait {
-	return child.Blocked(ReasonCheckFailed, fmt.Sprintf("cannot check %s: %v", what, err), "")
+	cause := cephv1.Problem{Message: err.Error()}
+	if known, ok := errors.AsType[*kit.WaitError](err); ok {
+		cause = known.Wait.Problem
+	}
+	return child.Blocked(ReasonCheckFailed, "cannot check "+what+": "+cause.Message, cause.Remedy)
 }
 
 // confirmUnchanged returns a wait if the spec or the annotations of obj have changed since the plan was made: the user may

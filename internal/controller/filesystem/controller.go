@@ -120,7 +120,7 @@ func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesys
 	if err := observed.readMap(ctx, filesystem, cluster); err != nil {
 		return observed, err
 	}
-	if observed.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, desiredPools(filesystem)...); err != nil {
+	if observed.pools, err = pools.Observe(ctx, cluster.Ceph, cluster.Object, desiredPools(filesystem)...); err != nil {
 		return observed, err
 	}
 	observed.pools.AddStatus(ctx, cluster.Object, cluster.Pods.CephVersion)

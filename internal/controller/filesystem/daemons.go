@@ -15,6 +15,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
@@ -197,7 +198,7 @@ func (s *state) nextSurplusDaemon(filesystem *cephv1.CephFilesystem) string {
 	// The least useful spare goes first: one that is down, then an outdated one, then a plain standby, and last an up-to-date
 	// standby-replay daemon.
 	removalOrder := []func(id string) bool{
-		func(id string) bool { return !s.mds[id].Up() && (ranksSettled || s.Problem(id) != "") },
+		func(id string) bool { return !s.mds[id].Up() && (ranksSettled || s.Problem(id) != nil) },
 		func(id string) bool { return ranksSettled && s.Outdated(id) },
 		func(id string) bool { return ranksSettled && s.mds[id].State == fs.Standby },
 		func(string) bool { return ranksSettled },
@@ -259,11 +260,14 @@ func (s *state) notReady(filesystem *cephv1.CephFilesystem, ranks int) *kit.Wait
 	mdsMap := s.fs.MDSMap
 	if mdsMap.Offline() {
 		return child.Blocked(ReasonOffline, "filesystem "+filesystem.Name+" was taken offline in Ceph",
-			fmt.Sprintf("if it is safe now, run `%[1]s joinable true` or, if it was set down, `%[1]s down false`",
-				"kubectl castellan -n "+filesystem.Namespace+" ceph fs set "+filesystem.Name))
+			advice.Do("if it is safe now, let the daemons join").Plugin(filesystem.Namespace, "ceph fs set %s joinable true", filesystem.Name).
+				Then("or, if it was set down").Plugin(filesystem.Namespace, "ceph fs set %s down false", filesystem.Name))
 	}
 
-	wait := &kit.Wait{Reason: ReasonMDSNotReady, For: pollWaiting, Blocked: len(mdsMap.Damaged) > 0}
+	wait := &kit.Wait{Reason: ReasonMDSNotReady, For: pollWaiting}
+	if len(mdsMap.Damaged) > 0 {
+		wait.Severity = cephv1.Blocked
+	}
 	var daemonProblems []string
 	for _, id := range s.IDs {
 		deployment := s.Deployments[id]
@@ -275,10 +279,10 @@ func (s *state) notReady(filesystem *cephv1.CephFilesystem, ranks int) *kit.Wait
 		// A daemon with a known cause is listed first, because the message shows only a few.
 		problem := s.Problem(id)
 		switch {
-		case problem != "":
-			daemonProblems = slices.Insert(daemonProblems, 0, "mds."+id+": "+problem)
-			wait.Hint = cephv1.HintOf(problem)
-			wait.Blocked = true
+		case problem != nil:
+			daemonProblems = slices.Insert(daemonProblems, 0, "mds."+id+": "+problem.Message)
+			wait.Remedy = problem.Remedy
+			wait.Severity = cephv1.Blocked
 		case !daemon.Up():
 			daemonProblems = append(daemonProblems, "mds."+id+" is not up")
 		case daemon.FS != "" && daemon.FS != filesystem.Name:
@@ -301,7 +305,7 @@ func (s *state) notReady(filesystem *cephv1.CephFilesystem, ranks int) *kit.Wait
 		parts = append(parts, "Ceph reports "+strings.Join(s.health, ", "))
 	}
 	wait.Message = strings.Join(parts, "; ")
-	if wait.Blocked {
+	if wait.NeedsPerson() {
 		wait.For = pollBlocked
 	}
 	return wait

@@ -7,6 +7,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
@@ -30,7 +31,12 @@ func (c *controller) externalBlocker(ctx context.Context, filesystem *cephv1.Cep
 		err = errors.Join(err, findClients(ctx, filesystem, cluster, observed.fs.MDSMap, &found))
 	}
 
-	report := kit.Plan{Wait: found.Wait("ask the provider's administrator to start an MDS for this filesystem, which needs the daemons that run here")}
+	// The remedy deletes nothing, and is the same for every kind of user.
+	var report kit.Plan
+	if len(found) > 0 {
+		all := kit.Blockers{{Kind: found.String(), Empty: true}}
+		report.Wait = all.Wait(advice.Do("ask the provider's administrator to start an MDS for this filesystem, which needs the daemons that run here"))
+	}
 	if err != nil {
 		failed := checkFailed("whether the filesystem is in use", err)
 		failed.BlocksDeletion = true

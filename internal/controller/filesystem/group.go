@@ -18,6 +18,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
@@ -304,9 +305,7 @@ func (s *groupState) validate(obj *group) error {
 }
 
 func notServing(g *group) *kit.Wait {
-	wait := waiting(ReasonMDSNotReady, "not all ranks of filesystem %s are active", g.Spec.FilesystemName)
-	wait.Hint = "if this lasts, run kubectl castellan -n " + g.Namespace + " why cephfilesystem/" + g.Spec.FilesystemName
-	return wait
+	return waiting(ReasonMDSNotReady, "not all ranks of filesystem %s are active", g.Spec.FilesystemName)
 }
 
 func (c *groupController) Plan(obj *group, cluster access.Cluster, observed groupState) kit.Plan {
@@ -326,7 +325,7 @@ func (c *groupController) Plan(obj *group, cluster access.Cluster, observed grou
 		return kit.Plan{Apply: observed.desiredProfile(obj, cluster, profiles.Imported(cluster.List, observed.imported)), Status: updated}
 	case observed.parent == nil:
 		message := fmt.Sprintf("spec.filesystemName: there is no CephFilesystem %s in namespace %s", obj.Spec.FilesystemName, obj.Namespace)
-		return kit.Plan{Wait: child.Blocked(ReasonNotFound, message, "create it, or correct the field")}
+		return kit.Plan{Wait: child.Blocked(ReasonNotFound, message, advice.Do("create it, or correct the field"))}
 	case observed.fs == nil || !observed.fs.MDSMap.Serving():
 		return kit.Plan{Wait: notServing(obj)}
 	case obj.Spec.DataPoolName != "" && !slices.Contains(observed.poolNames.DataPools, obj.Spec.DataPoolName):
@@ -406,7 +405,7 @@ func (s *groupState) planSettings(obj *group) (plan kit.Plan) {
 			plan = child.Invalid(kit.Terminal("spec.quota", "%d bytes is less than the %s in use", want, pools.Size(have.Used)))
 			next.Quota = s.record.Quota // the refused quota is not recorded
 		} else {
-			plan.Do = append(plan.Do, child.Refusable{Change: cephGroup.SetQuota(want), Errno: syscall.EINVAL, Hint: "check spec.quota"})
+			plan.Do = append(plan.Do, child.Refusable{Change: cephGroup.SetQuota(want), Errno: syscall.EINVAL, Remedy: advice.Do("check spec.quota")})
 		}
 	}
 
@@ -420,7 +419,7 @@ func (s *groupState) planSettings(obj *group) (plan kit.Plan) {
 		plan.Do = append(plan.Do, child.Refusable{
 			Change: cephGroup.Pin(pinType, value),
 			Errno:  syscall.EINVAL,
-			Hint:   "check spec.pinning." + pinType + "; mds_export_ephemeral_random_max limits random pins",
+			Remedy: advice.Do("check spec.pinning.%s; mds_export_ephemeral_random_max limits random pins", pinType),
 		})
 
 		// Setting a pin leaves those of other types, so the previous pin is reset to the value that means "not pinned".

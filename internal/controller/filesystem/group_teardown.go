@@ -9,6 +9,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/journal"
@@ -110,15 +111,16 @@ func (*groupController) Teardown(obj *group, _ access.Cluster, observed groupSta
 
 	blockers := observed.consumers.Blockers()
 	if !leavesCephAlone && !child.Forced(obj) {
-		blockers = append(blockers, subvolumeBlockers(observed.subvolumes, observed.consumers)...)
+		blockers.Add(subvolumeBlocker(observed.subvolumes, observed.consumers))
 	}
-	plan := kit.Plan{Wait: blockers.Wait("delete them, and the snapshots of the volumes")}
 
 	// A snapshot that is deleted here is deleted at the peer too, so not even force removes mirrored subvolumes.
 	if !leavesCephAlone && len(observed.mirrored) > 0 {
-		blockers.Add("mirrored directory", observed.mirrored...)
-		plan.Wait = blockers.WaitToLeave("remove those directories from spec.mirroring of the CephFilesystem")
+		const stopMirroring = "remove the mirrored directories from spec.mirroring of the CephFilesystem"
+		blockers = keptBy(stopMirroring+peerLosesData, blockers)
+		blockers.Add(kit.Blocker{Kind: "mirrored directory", Names: observed.mirrored, Remedy: advice.Do(stopMirroring), Empty: true})
 	}
+	plan := kit.Plan{Wait: blockers.Wait(advice.Do("delete them, and the snapshots of the volumes"))}
 
 	// The subvolumes are listed only while the filesystem serves. Until then, an empty list does not mean an empty group.
 	if !leavesCephAlone && !observed.fs.MDSMap.Serving() {
@@ -143,8 +145,8 @@ func (*groupController) Teardown(obj *group, _ access.Cluster, observed groupSta
 
 		// Ceph refuses to remove a group that holds other files or snapshots. The profile stays until the removal has succeeded.
 		if observed.removesGroup(obj) {
-			hint := "delete the files and snapshots in /volumes/" + obj.GroupName()
-			remove := child.Refusable{Change: groupOf(obj).Remove(), Errno: syscall.ENOTEMPTY, Hint: hint}
+			remedy := advice.Do("delete the files and snapshots in /volumes/%s", obj.GroupName())
+			remove := child.Refusable{Change: groupOf(obj).Remove(), Errno: syscall.ENOTEMPTY, Remedy: remedy}
 			return kit.Plan{Do: append([]kit.Action{ifUnused(remove)}, recordOf(obj).RemoveAll(observed.records)...)}
 		}
 

@@ -7,6 +7,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -17,7 +18,7 @@ import (
 
 // This file finds the filesystems, pools and subvolume groups that were removed in Ceph.
 
-const recoverHint = "if its pools still exist, get the filesystem back: docs/operations/lost-storage.md#get-it-back"
+var recoverRemedy = advice.Do("if its pools still exist, get the filesystem back").Guide("operations/lost-storage.md#get-it-back")
 
 // reportLostStorage returns the report of a lost filesystem or of its lost pools, or nil.
 func (c *controller) reportLostStorage(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed *state) (*kit.Wait, error) {
@@ -30,7 +31,7 @@ func (c *controller) reportLostStorage(ctx context.Context, filesystem *cephv1.C
 		lost = append(lost, loss.Loss{
 			ID:      fmt.Sprint("filesystem-", observed.record.ID),
 			Message: "filesystem " + filesystem.Name + " was removed or renamed in Ceph",
-			Undo:    recoverHint,
+			Undo:    recoverRemedy,
 		})
 	}
 

@@ -16,6 +16,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
@@ -80,7 +81,9 @@ type mirroring struct{ reader access.Reader }
 
 // mirrorState is the observed state of a filesystem's mirroring.
 type mirrorState struct {
-	now time.Time
+	// namespace is that of the filesystem and its cluster.
+	namespace string
+	now       time.Time
 	// fs is nil if Ceph has no such filesystem.
 	fs *fs.Filesystem
 	// mirror is the filesystem's name, as the type that builds the mirroring commands.
@@ -119,6 +122,7 @@ func (*mirroring) New() *cephv1.CephFilesystem { return &cephv1.CephFilesystem{}
 
 func (c *mirroring) Observe(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster) (observed mirrorState, err error) {
 	observed.now = kit.Now(ctx)
+	observed.namespace = filesystem.Namespace
 	observed.mirror = fs.Mirror(filesystem.Name)
 	observed.desired, observed.invalid = parseMirroring(filesystem)
 
@@ -307,8 +311,8 @@ func (s *mirrorState) awaitLastCopy(filesystem *cephv1.CephFilesystem) *kit.Wait
 		return nil
 	}
 	return child.Blocked(ReasonNotCopied, "spec.mirroring: the peer stays, because it may lack files of this deleted filesystem",
-		"wait until the next scheduled snapshot is copied, and fix what the condition "+names.ConditionMirroringHealthy+" reports; "+
-			"or annotate the CephFilesystem with "+names.ForceDeletionAnnotation+"=true to stop copying")
+		advice.Do("wait until the next scheduled snapshot is copied, and fix what the condition "+names.ConditionMirroringHealthy+" reports").
+			Then("or annotate the CephFilesystem with "+names.ForceDeletionAnnotation+"=true to stop copying"))
 }
 
 // planChanges applies the difference between the spec and Ceph.
@@ -344,7 +348,8 @@ func (s *mirrorState) planDisable(filesystem *cephv1.CephFilesystem) kit.Plan {
 	if remaining := peerNames(s.fs); len(remaining) > 0 {
 		return kit.Plan{Wait: child.Blocked(ReasonManualPeers,
 			"spec.mirroring.enabled: disabling would drop peers that were added by hand: "+kit.Few(remaining),
-			"turn it on again to keep them, or remove them with `ceph fs snapshot mirror peer_remove`; they keep their copies, but get no newer ones")}
+			advice.Do("turn it on again to keep them, or remove them in Ceph; they keep their copies, but get no newer ones").
+				Guide("guides/file-mirroring.md#change-or-stop"))}
 	}
 
 	if s.fs.Mirror != nil {
@@ -389,16 +394,16 @@ func (s *mirrorState) planSchedules() (plan kit.Plan) {
 	// Ceph accepts an interval in minutes only after an option has been set.
 	minutesAllowed := slices.ContainsFunc(s.options, func(o config.Option) bool { return o.Name == fs.MinutesOption })
 	for i, want := range s.desired.Schedules {
-		field := fmt.Sprintf("spec.mirroring.snapshotSchedules[%d]", i)
+		field := advice.Format("spec.mirroring.snapshotSchedules[%d]", i)
 		j := slices.IndexFunc(s.schedules, func(have fs.ScheduleStatus) bool { return want.Matches(have.Schedule) })
 		switch {
 		case strings.HasSuffix(want.Interval, "m") && !minutesAllowed:
 			plan.Do = append(plan.Do, config.Set("mgr", fs.MinutesOption, "true", false))
 		case j < 0:
-			plan.Do = append(plan.Do, child.Refusable{Change: want.Add(), Hint: "check " + field})
+			plan.Do = append(plan.Do, child.Refusable{Change: want.Add(), Remedy: advice.Do("check %s", field)})
 		case !s.schedules[j].Active:
-			plan.Await(child.Blocked(ReasonSyncFailed, field+": the schedule is inactive",
-				fmt.Sprintf("check that the directory exists, then run `ceph fs snap-schedule activate %s --fs %s`", want.Path, want.FS)))
+			plan.Await(child.Blocked(ReasonSyncFailed, string(field)+": the schedule is inactive",
+				advice.Do("check that the directory exists, then activate it").Plugin(s.namespace, "ceph fs snap-schedule activate %s --fs %s", want.Path, want.FS)))
 		}
 	}
 	return plan

@@ -6,16 +6,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/storage/copies"
 )
 
-// checkDaemonHint is the remedy for a copy that does not advance. It warns against simply renewing a revoked token, because a
+// checkDaemon is the remedy for a copy that does not advance. It warns against simply renewing a revoked token, because a
 // peer revokes its token on purpose when it takes over from this site.
-const checkDaemonHint = "read the log of Deployment " + mirrorApp + "; if the peer has revoked its token, first make sure that it has not taken over, " +
-	"because mirroring overwrites the peer's directories with this site's: docs/guides/file-mirroring.md#what-can-go-wrong"
+var checkDaemon = advice.Do("read the log of Deployment " + mirrorApp).
+	Then("if the peer has revoked its token, first make sure that it has not taken over, " +
+		"because mirroring overwrites the peer's directories with this site's").Guide("guides/file-mirroring.md#what-can-go-wrong")
 
 // healthCondition returns MirroringHealthy, which judges the copy of each directory at each peer.
 func (s *mirrorState) healthCondition(checkDisabled bool) kit.Condition {
@@ -43,8 +45,8 @@ func (s *mirrorState) healthCondition(checkDisabled bool) kit.Condition {
 		if len(peers) == 0 {
 			problems = append(problems, copies.Problem{
 				Reason: ReasonNoPeer, Name: dir, Message: "no peer receives",
-				Hint: "if this site only receives, remove them; otherwise save what the peer has in them, which mirroring overwrites, " +
-					"and list its token in spec.mirroring.peers.secretNames",
+				Remedy: advice.Do("if this site only receives, remove them").
+					Then("otherwise save what the peer has in them, which mirroring overwrites, and list its token in spec.mirroring.peers.secretNames"),
 			})
 		}
 		for _, uuid := range slices.Sorted(maps.Keys(peers)) {
@@ -74,22 +76,22 @@ func (s *mirrorState) directoryProblem(dir string, peer fs.Peer, progress fs.Dir
 	scheduleWorks := copies.Copy{Interval: replica.Interval, AsOf: newestSnapshot}.Judge(s.now) == copies.ReasonCurrent
 
 	// Each message is followed by the names of the directories that have the problem, so some end in "for" or "of".
-	problem := &copies.Problem{Name: dir, Reason: replica.Judge(s.now), Hint: checkDaemonHint}
+	problem := &copies.Problem{Name: dir, Reason: replica.Judge(s.now), Remedy: checkDaemon}
 	switch {
 	case problem.Reason == copies.ReasonCurrent:
 		return nil
 
 	case problem.Reason == copies.ReasonNoSchedule:
 		problem.Message = "later writes are never copied, because there is no snapshot schedule for"
-		problem.Hint = "add each path to spec.mirroring.snapshotSchedules; the snapshots of a parent directory are not mirrored"
+		problem.Remedy = advice.Do("add each path to spec.mirroring.snapshotSchedules; the snapshots of a parent directory are not mirrored")
 
 	case problem.Reason == copies.ReasonInitialSync:
 		problem.Message = "not protected until the first copy at peer " + peer.String() + " is complete"
-		problem.Hint = ""
+		problem.Remedy = nil
 
 	case problem.Reason == copies.ReasonNeverCopied && newestSnapshot.IsZero():
 		problem.Message = "nothing is copied before the first snapshot of"
-		problem.Hint = "wait for the schedule, or take a snapshot now with mkdir DIRECTORY/.snap/first in a mount of the filesystem"
+		problem.Remedy = advice.Do("wait for the schedule, or take a snapshot now by creating a directory in .snap of each")
 
 	case problem.Reason == copies.ReasonNeverCopied:
 		problem.Message = "the mirror daemon reports no complete copy at peer " + peer.String() + " of"
@@ -98,7 +100,7 @@ func (s *mirrorState) directoryProblem(dir string, peer fs.Peer, progress fs.Dir
 		problem.Message = "the copy at peer " + peer.String() + " is older than its schedule promises"
 		problem.Name += " (of " + replica.AsOf.UTC().Format(time.RFC3339) + ")"
 		if !scheduleWorks {
-			problem.Hint = "the schedule takes no snapshots; restart it with kubectl castellan ceph mgr fail"
+			problem.Remedy = advice.Do("the schedule takes no snapshots; restart it").Plugin(s.namespace, "ceph mgr fail")
 		}
 	}
 	return problem

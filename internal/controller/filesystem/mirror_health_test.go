@@ -57,8 +57,8 @@ func TestDirectoriesAreJudgedByAge(t *testing.T) {
 		if p := (&mirrorState{now: now}).directoryProblem("/a", fs.Peer{}, c.progress, c.schedules); p != nil {
 			got = *p
 		}
-		if got.Reason != c.reason || !strings.Contains(got.Hint, c.hint) {
-			t.Errorf("%s: got %q with the remedy %q, want %q with %q", name, got.Reason, got.Hint, c.reason, c.hint)
+		if got.Reason != c.reason || !strings.Contains(got.Remedy.String(), c.hint) {
+			t.Errorf("%s: got %q with the remedy %q, want %q with %q", name, got.Reason, got.Remedy.String(), c.reason, c.hint)
 		}
 	}
 }

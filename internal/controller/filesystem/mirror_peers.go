@@ -14,6 +14,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
@@ -31,8 +32,8 @@ import (
 // tokenApp is the app label of the Secret with a filesystem's own token, and the prefix of its name.
 const tokenApp = "fs-peer-token"
 
-// secondSourceHint explains Ceph's refusal to give a filesystem a second source, which may protect the last copy.
-const secondSourceHint = "the attribute ceph.mirror.info on the peer's root directory keeps another source from deleting the peer's snapshots, " +
+// secondSourceWarning explains Ceph's refusal to give a filesystem a second source, which may protect the last copy.
+const secondSourceWarning = "the attribute ceph.mirror.info on the peer's root directory keeps another source from deleting the peer's snapshots, " +
 	"which may be the last copy; copy them out of the mirrored directories before you remove it"
 
 // tokenSecret returns an empty Secret with the name of the one that publishes the filesystem's own token.
@@ -235,11 +236,12 @@ func (s *mirrorState) planPeerRemovals(filesystem *cephv1.CephFilesystem, keep [
 		if s.unreachable[connection.MonHost] || connection.Key.IsZero() {
 			removals = append(removals, s.mirror.RemoveConnection(uuid),
 				kit.WithEvent{Then: s.mirror.ForgetPeer(uuid), Event: kit.Event{Warning: true, Reason: ReasonPeerUnreachable,
-					Message: fmt.Sprintf("removed the unreachable peer %s, which keeps its copies; %s", peer, secondSourceHint)}})
+					Message: fmt.Sprintf("removed the unreachable peer %s, which keeps its copies; %s", peer, secondSourceWarning)}})
 		} else {
 			removals = append(removals, child.Refusable{
 				Change: s.mirror.RemovePeer(uuid),
-				Hint:   "if the peer no longer accepts the token, run `ceph fs mirror peer_remove " + filesystem.Name + " " + uuid + "`",
+				Remedy: advice.Do("if the peer no longer accepts the token, remove it only here").
+					Plugin(filesystem.Namespace, "ceph fs mirror peer_remove %s %s", filesystem.Name, uuid),
 			})
 		}
 	}
@@ -252,11 +254,12 @@ func (s *mirrorState) planPeer(field, uuid string, token fs.Token) (plan kit.Pla
 	switch {
 	case s.unreachable[token.MonHost]:
 		plan.Wait = child.Blocked(ReasonPeerUnreachable, fmt.Sprintf("%s: no mon of %s accepts connections at %.200s", field, token.Peer(), token.MonHost),
-			"check the peer's mons, and the route from the operator's pod")
+			advice.Do("check the peer's mons, and the route from the operator's pod"))
 	case uuid == "" && !s.fs.MDSMap.Serving():
 		plan.Wait = waiting(ReasonMDSNotReady, "%s: the peer is added once all ranks are active", field)
 	case uuid == "":
-		plan.Do = []kit.Action{child.Refusable{Change: s.mirror.AddPeer(token), Hint: "check " + field + "; " + secondSourceHint}}
+		remedy := advice.Do("check the peer's token").Then(secondSourceWarning)
+		plan.Do = []kit.Action{child.Refusable{Change: s.mirror.AddPeer(token), Remedy: remedy}}
 	case stored.MonHost != token.MonHost || !stored.Key.Equal(token.Key):
 		plan.Do = []kit.Action{s.mirror.SetConnection(uuid, token)}
 	}

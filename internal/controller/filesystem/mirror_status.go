@@ -13,6 +13,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -115,14 +116,14 @@ func (s *mirrorState) syncBlocker() *kit.Wait {
 	}
 	if len(s.directories) == 0 {
 		return child.Blocked(ReasonNoDirectories, "spec.mirroring.directories is empty, so nothing is sent to the peer",
-			"add the directories to mirror; they then overwrite the peer's, so first save what it has in them")
+			advice.Do("add the directories to mirror; they then overwrite the peer's, so first save what it has in them"))
 	}
 	if len(s.daemons) == 0 {
 		return child.Blocked(ReasonNoMirrorDaemon, "no mirror daemon serves the filesystem",
-			"create a CephFilesystemMirror; if there is one, run kubectl castellan why cephfilesystemmirror/NAME")
+			advice.Do("create a CephFilesystemMirror; if there is one, fix what it reports"))
 	}
 	if failed := s.failedDirectories(); len(failed) > 0 {
-		return child.Blocked(ReasonSyncFailed, "cannot mirror "+kit.Few(failed), "check that the directories exist, and the log of Deployment "+mirrorApp)
+		return child.Blocked(ReasonSyncFailed, "cannot mirror "+kit.Few(failed), advice.Do("check that the directories exist, and the log of Deployment "+mirrorApp))
 	}
 	return nil
 }

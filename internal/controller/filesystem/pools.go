@@ -15,12 +15,12 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
-	"github.com/castellan-storage/castellan/internal/storage/loss"
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
@@ -98,8 +98,11 @@ func (s *state) validatePools(filesystem *cephv1.CephFilesystem, desired []pools
 		case exists && otherUser(filesystem, have) != "":
 			return kit.Terminal(want.Field+".name", "pool %s belongs to %s", want.Name, otherUser(filesystem, have))
 		case exists && objects > 0 && !mayBeReattached:
-			return kit.Terminal(want.Field+".name",
-				"pool %s already holds data; choose another name, or recover its filesystem with `ceph fs new --recover`", want.Name)
+			return &kit.TerminalError{
+				Field:   want.Field + ".name",
+				Message: "pool " + want.Name + " already holds data",
+				Remedy:  advice.Do("choose another name, or recover its filesystem").Guide("operations/lost-storage.md#get-it-back"),
+			}
 		}
 	}
 	return nil
@@ -163,7 +166,9 @@ func (s *state) planCreation(filesystem *cephv1.CephFilesystem) kit.Plan {
 	switch {
 	case invalid != nil && s.lossWait != nil:
 		// Accepting the loss would not help yet, as when the old pools still hold the files.
-		return kit.Plan{Wait: child.Blocked(loss.Reason, s.lossWait.Message+"; "+invalid.Error(), recoverHint)}
+		wait := *s.lossWait
+		wait.Problem = wait.Because(&cephv1.Problem{Message: invalid.Error(), Remedy: recoverRemedy})
+		return kit.Plan{Wait: &wait}
 	case invalid != nil:
 		return child.Invalid(invalid)
 	case s.lossWait != nil:
@@ -178,7 +183,7 @@ func (s *state) planCreation(filesystem *cephv1.CephFilesystem) kit.Plan {
 		plan.Do = append(plan.Do, child.Refusable{
 			Change: fs.Create(filesystem.Name, desired[0].Name, desired[1].Name),
 			Errno:  syscall.EINVAL,
-			Hint:   "check spec.metadataPool and spec.dataPools[0]",
+			Remedy: advice.Do("check spec.metadataPool and spec.dataPools[0]"),
 		})
 	}
 	plan.Wait = waiting(ReasonCreating, "creating filesystem %s and its pools", filesystem.Name)
@@ -221,7 +226,8 @@ func (s *state) planPools(filesystem *cephv1.CephFilesystem, daemonsSettled bool
 		if have.Applications[fs.Application]["data"] != "" {
 			plan.Do = append(plan.Do, kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: fs.UntagDataPool(want.Name)})
 		}
-		plan.Do = append(plan.Do, child.Refusable{Change: fs.AddDataPool(filesystem.Name, want.Name), Errno: syscall.EINVAL, Hint: "check " + want.Field})
+		remedy := advice.Do("check the entry of pool %s in spec.dataPools", want.Name)
+		plan.Do = append(plan.Do, child.Refusable{Change: fs.AddDataPool(filesystem.Name, want.Name), Errno: syscall.EINVAL, Remedy: remedy})
 	}
 
 	for _, id := range s.fs.MDSMap.DataPools {
@@ -272,7 +278,7 @@ func (c *controller) confirmDetach(ctx context.Context, filesystem *cephv1.CephF
 	}
 
 	why := "it holds file data"
-	hint := "put the pool back in the list, or move or delete the files"
+	remedy := advice.Do("put the pool back in the list, or move or delete the files")
 	empty, err := poolIsEmpty(ctx, cluster, name)
 	if err != nil {
 		return nil, err
@@ -283,7 +289,7 @@ func (c *controller) confirmDetach(ctx context.Context, filesystem *cephv1.CephF
 		switch {
 		case errors.Is(err, fs.ErrTooLarge):
 			why = "there are too many files to check their layouts"
-			hint = fmt.Sprintf("if no layout names the pool, run `ceph fs rm_data_pool %s %s`", filesystem.Name, name)
+			remedy = advice.Do("if no layout names the pool, detach it").Plugin(filesystem.Namespace, "ceph fs rm_data_pool %s %s", filesystem.Name, name)
 		case err != nil:
 			return nil, err
 		case path == "":
@@ -293,7 +299,7 @@ func (c *controller) confirmDetach(ctx context.Context, filesystem *cephv1.CephF
 		}
 	}
 
-	inUse := child.Blocked(ReasonPoolInUse, fmt.Sprintf("spec.dataPools: cannot remove pool %s: %s", name, why), hint)
+	inUse := child.Blocked(ReasonPoolInUse, fmt.Sprintf("spec.dataPools: cannot remove pool %s: %s", name, why), remedy)
 	inUse.For = time.Minute // the search puts load on the MDS
 	return inUse, nil
 }

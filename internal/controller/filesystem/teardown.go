@@ -13,6 +13,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
@@ -24,7 +25,13 @@ import (
 // This file deletes a CephFilesystem. The steps are: find what blocks the deletion, stop the filesystem, remove it from Ceph,
 // and delete its daemons, its pools and its records. A preserved filesystem keeps its data and its pools.
 
-const hintPreserve = "set spec.preserveFilesystemOnDelete to keep the data in Ceph"
+const (
+	setPreserve = "set spec.preserveFilesystemOnDelete to keep the data in Ceph"
+	// preserveOrCopyOut keeps what is stored in a filesystem.
+	preserveOrCopyOut = setPreserve + ", or copy it out"
+	// peerLosesData follows the step that ends the mirroring. Until then, a deletion here is repeated at the peer.
+	peerLosesData = ", or the other site loses their data too"
+)
 
 // fileObject matches the names of the RADOS objects of files: "<inode>.<block>".
 var fileObject = regexp.MustCompile(`^[0-9a-f]+\.[0-9a-f]{8,}$`)
@@ -66,7 +73,7 @@ func (c *controller) observeDeletion(ctx context.Context, filesystem *cephv1.Cep
 			disposable, err = poolIsEmpty(ctx, cluster, name)
 			if err != nil {
 				observed.blocker = checkFailed("pool "+name, err)
-				observed.blocker.Hint = hintPreserve
+				observed.blocker.Remedy = advice.Do(setPreserve)
 				return
 			}
 		}
@@ -95,50 +102,31 @@ func (c *controller) deletionBlocker(ctx context.Context, filesystem *cephv1.Cep
 	users, findErr := child.Consumers(c.reader, cluster).Find(ctx, places...)
 	found := users.Blockers()
 
-	var peers []string
 	current, err := fs.New(cluster.Ceph).Get(ctx, filesystem.Name)
 	if !filesystem.PreservedOnDelete() && err == nil {
-		peers = peerNames(&current)
-		found.Add("mirroring peer", peers...)
-		err = findData(ctx, filesystem, cluster, current.MDSMap, users, &found)
-	}
+		var data kit.Blockers
+		err = findData(ctx, filesystem, cluster, current.MDSMap, users, &data)
+		found = append(found, keptBy(preserveOrCopyOut, data)...)
 
-	// Mounts are listed apart from the other blockers, because their remedy differs.
-	var mounts kit.Blockers
+		if peers := peerNames(&current); len(peers) > 0 {
+			const removePeer = "remove the peer from spec.mirroring and wait until it is no longer listed here"
+			peer := kit.Blocker{Kind: "mirroring peer", Names: peers, Remedy: advice.Do(removePeer), Empty: true}
+			found = append(kit.Blockers{peer}, keptBy(removePeer+peerLosesData, found)...)
+		}
+	}
 	if err == nil {
-		err = findClients(ctx, filesystem, cluster, current.MDSMap, &mounts)
+		err = findClients(ctx, filesystem, cluster, current.MDSMap, &found)
 	}
 
 	// A failed query is reported together with the blockers that were found. BlocksDeletion makes kit keep the daemons running
 	// meanwhile.
-	report := kit.Plan{Wait: found.Wait(deletionHint(filesystem, users))}
-	if len(peers) > 0 {
-		report.Wait = found.WaitToLeave("remove the peer from spec.mirroring and it is no longer listed here")
-	}
-	report.Await(mounts.Wait("stop the clients"))
+	report := kit.Plan{Wait: found.Wait(kit.DeleteThem)}
 	if err := errors.Join(findErr, err); err != nil {
 		failed := checkFailed("whether the filesystem is in use", err)
 		failed.BlocksDeletion = true
 		report.Await(failed)
 	}
 	return report.Wait
-}
-
-// deletionHint returns the remedy for a blocked deletion. users are the consumers among the blockers.
-func deletionHint(f *cephv1.CephFilesystem, users consumers.List) string {
-	// The CSI driver deletes the files of a deleted PVC, whether or not the filesystem is preserved.
-	hasPVCs := slices.ContainsFunc(users, func(c consumers.Consumer) bool { return c.Kind == "PVC" })
-	const retain = "give their PersistentVolumes the reclaim policy Retain"
-
-	switch {
-	case hasPVCs && f.PreservedOnDelete():
-		return "to keep the files of the PVCs, first " + retain + "; then delete what is listed"
-	case hasPVCs:
-		return "to keep the files of the PVCs, first " + retain + " and set spec.preserveFilesystemOnDelete; then delete what is listed"
-	case f.PreservedOnDelete():
-		return "delete them; the filesystem itself is preserved"
-	}
-	return hintPreserve + ", or delete them"
 }
 
 // findClients adds to found the clients that have the filesystem mounted, which would hang without the daemons.
@@ -148,25 +136,26 @@ func findClients(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster
 	case mdsMap.NeverServed() || stopped:
 		return nil
 	case !mdsMap.Serving():
-		return fmt.Errorf("not all ranks are active; to remove the daemons anyway, run `ceph fs fail %s`", filesystem.Name)
+		return kit.Waiting(kit.Wait{Message: "not all ranks are active", Remedy: advice.Do("repair the daemons").
+			Then("or, to remove them anyway").Plugin(filesystem.Namespace, "ceph fs fail %s", filesystem.Name)})
 	}
 
 	clients, err := fs.Clients(ctx, ceph.FilesystemsOf(cluster.Ceph), filesystem.Name)
+	var names []string
 	for _, c := range clients {
-		found.Add("mounted", c.Name)
+		names = append(names, c.Name)
 	}
+	found.Add(kit.Blocker{Kind: "mounted", Names: names, Remedy: advice.Do("stop the clients"), Empty: true})
 	return err
 }
 
-// subvolumeBlockers returns subvolumes as blockers of a deletion. The subvolumes of PVCs have UUIDs for names, which tell the
+// subvolumeBlocker returns subvolumes as a blocker of a deletion. The subvolumes of PVCs have UUIDs for names, which tell the
 // user nothing, so they are only counted if the message names PVCs as well.
-func subvolumeBlockers(subvolumes []string, users consumers.List) (blockers kit.Blockers) {
+func subvolumeBlocker(subvolumes []string, users consumers.List) kit.Blocker {
 	if len(subvolumes) > 0 && users.HasPVC() {
-		return kit.Blockers{fmt.Sprintf("%d subvolume(s)", len(subvolumes))}
+		return kit.Blocker{Names: []string{fmt.Sprintf("%d subvolume(s)", len(subvolumes))}}
 	}
-
-	blockers.Add("subvolume", subvolumes...)
-	return blockers
+	return kit.Blocker{Kind: "subvolume", Names: subvolumes}
 }
 
 // findData adds the filesystem's subvolumes, snapshots and files to found or, if it has none, other objects in its data pools.
@@ -180,13 +169,13 @@ func findData(
 
 	// The files can be listed only through active ranks, and a filesystem that cannot be inspected must not count as empty.
 	if !mdsMap.Serving() {
-		return errors.New("not all ranks are active; repair the daemons, or " + hintPreserve)
+		return kit.Waiting(kit.Wait{Message: "not all ranks are active", Remedy: advice.Do("repair the daemons, or " + setPreserve)})
 	}
 
 	contents, err := fs.Inspect(ctx, ceph.FilesystemsOf(cluster.Ceph), filesystem.Name)
-	*found = append(*found, subvolumeBlockers(contents.Subvolumes, users)...)
-	found.Add("snapshot", contents.Snapshots...)
-	found.Add("file", contents.Files...)
+	found.Add(subvolumeBlocker(contents.Subvolumes, users))
+	found.Add(kit.Blocker{Kind: "snapshot", Names: contents.Snapshots})
+	found.Add(kit.Blocker{Kind: "file", Names: contents.Files})
 	if err != nil {
 		return err
 	}
@@ -207,7 +196,7 @@ func findObjects(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster
 			return err
 		}
 		if len(objects) > 0 {
-			*found = append(*found, fmt.Sprintf("RADOS objects in pool %s, such as %s", name, objects[0].Name))
+			*found = append(*found, kit.Blocker{Kind: fmt.Sprintf("RADOS objects in pool %s, such as %s", name, objects[0].Name)})
 		}
 	}
 	return nil
@@ -364,4 +353,13 @@ func (p poolDisposable) confirm(ctx context.Context, resolver consumers.Resolver
 		return changed, nil
 	}
 	return nil, nil
+}
+
+// keptBy returns the blockers with another step that keeps their data.
+func keptBy(keep advice.Text, blockers kit.Blockers) kit.Blockers {
+	blockers = slices.Clone(blockers)
+	for i := range blockers {
+		blockers[i].Keep = keep
+	}
+	return blockers
 }

@@ -15,6 +15,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
@@ -196,7 +197,7 @@ func (s *state) planUpdate(filesystem *cephv1.CephFilesystem, cluster access.Clu
 		plan.Wait = waiting(rollout.ReasonOrder, "rank %d fails over once the NFS server %s is back", holder.Rank, s.restartingNFS)
 	} else if len(plan.Do) == 0 && !rolloutStep.InFlight {
 		plan.Do = append(plan.Do, kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.WithEvent{
-			Then:  withHealthWarningHint(fs.FailMDS(holder, force)),
+			Then:  withHealthWarningRemedy(fs.FailMDS(holder, force)),
 			Event: kit.Event{Reason: ReasonFailover, Message: fmt.Sprintf("rank %d moves from mds.%s to an updated standby", holder.Rank, holder.Name)},
 		}})
 	}
@@ -230,7 +231,7 @@ func (s *state) planRanks(filesystem *cephv1.CephFilesystem, ranks int, replay, 
 	if mdsMap.MaxMDS != ranks {
 		// Warnings do not stop a healthy set of ranks from growing: too few ranks can be their cause.
 		growsHealthy := ranks > mdsMap.MaxMDS && (mdsMap.Serving() || mdsMap.NeverServed())
-		change := withHealthWarningHint(fs.SetRanks(filesystem.Name, ranks, force || growsHealthy))
+		change := withHealthWarningRemedy(fs.SetRanks(filesystem.Name, ranks, force || growsHealthy))
 		do = append(do, announced(change, ranks == int(filesystem.Spec.MetadataServer.ActiveCount), "max_mds", "activeCount"))
 	}
 
@@ -248,11 +249,11 @@ func (s *state) planRanks(filesystem *cephv1.CephFilesystem, ranks int, replay, 
 	return do
 }
 
-// withHealthWarningHint adds a remedy to Ceph's refusal to disturb an MDS whose recovery would take long.
-func withHealthWarningHint(change ceph.Change) kit.Action {
+// withHealthWarningRemedy adds a remedy to Ceph's refusal to disturb an MDS whose recovery would take long.
+func withHealthWarningRemedy(change ceph.Change) kit.Action {
 	return child.Refusable{Change: change, Errno: syscall.EPERM,
-		Hint: "wait for the MDS warnings in `ceph health detail` to clear, " +
-			"or accept a longer pause by setting spec.continueUpgradeAfterChecksEvenIfNotHealthy on the CephCluster"}
+		Remedy: advice.Do("wait for Ceph's health warnings about the MDSs to clear").
+			Then("or accept a longer pause by setting spec.continueUpgradeAfterChecksEvenIfNotHealthy on the CephCluster")}
 }
 
 // nextFailover returns an outdated daemon whose rank can move now. Ceph chooses the successor, so

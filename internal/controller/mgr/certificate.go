@@ -43,8 +43,8 @@ type SuppliedCertificate struct {
 	source string
 	// desired is the Secret's pair, and stored is Ceph's. Both are read only if the Secret is usable and has not expired.
 	desired, stored keyPair
-	// problem says why the Secret is not usable, or is "".
-	problem string
+	// problem says why the Secret is not usable, or is nil.
+	problem *cephv1.Problem
 	// dates is the input to the check for expiry. It has the Secret's certificate unless there is a problem.
 	dates certificate.Source
 }
@@ -76,8 +76,9 @@ func (c *Controller) observeCertificate(
 	if err != nil {
 		return supplied, fmt.Errorf("reading the dashboard's certificate: %w", err)
 	}
-	if why := whyUnusable(secret, pods.ServedVersion(cl, cephVersion)); why != "" {
-		supplied.problem = "spec.dashboard.sslCertificateRef: Secret " + settings.SSLCertificateRef + " " + why
+	if why := whyUnusable(secret, pods.ServedVersion(cl, cephVersion)); why != nil {
+		why.Message = "spec.dashboard.sslCertificateRef: Secret " + settings.SSLCertificateRef + " " + why.Message
+		supplied.problem = why
 		return supplied, nil
 	}
 
@@ -104,10 +105,10 @@ func readKey(ctx context.Context, keys config.Client, key string) (ceph.Secret, 
 	return value, nil
 }
 
-// whyUnusable returns why a Secret must not replace the dashboard's certificate, with the remedy, or "". secret may be nil.
-func whyUnusable(secret *corev1.Secret, version release.Version) string {
+// whyUnusable returns why a Secret must not replace the dashboard's certificate, or nil. secret may be nil.
+func whyUnusable(secret *corev1.Secret, version release.Version) *cephv1.Problem {
 	if secret == nil {
-		return cephv1.WithHint("does not exist", "create it, or correct the field")
+		return new(moduleProblem("does not exist", "create it, or correct the field"))
 	}
 
 	chain := secret.Data[corev1.TLSCertKey]
@@ -115,14 +116,14 @@ func whyUnusable(secret *corev1.Secret, version release.Version) string {
 	pair, err := tls.X509KeyPair(chain, key)
 	switch {
 	case err != nil:
-		return cephv1.WithHint("has no valid pair of tls.crt and tls.key", "create it with kubectl create secret tls")
+		return new(moduleProblem("has no valid pair of tls.crt and tls.key", "put the certificate and its private key into these keys, both in PEM"))
 	case pair.Leaf.PublicKeyAlgorithm != x509.RSA && version.Major <= lastRSAOnlyMajor:
 		problem := fmt.Sprintf("has an %s key, but the dashboard of Ceph %d and older needs RSA", pair.Leaf.PublicKeyAlgorithm, lastRSAOnlyMajor)
-		return cephv1.WithHint(problem, "issue the certificate with an RSA key; in cert-manager, set spec.privateKey.algorithm to RSA")
+		return new(moduleProblem(problem, "issue the certificate with an RSA key; in cert-manager, set spec.privateKey.algorithm to RSA"))
 	case max(len(chain), len(key)) > config.MaxKeySize:
-		return cephv1.WithHint("has a tls.crt or tls.key above Ceph's limit of 64 KiB", "keep only the server's own chain")
+		return new(moduleProblem("has a tls.crt or tls.key above Ceph's limit of 64 KiB", "keep only the server's own chain"))
 	}
-	return ""
+	return nil
 }
 
 // planCertificate returns the changes that store the Secret's certificate, or remove one whose field is gone.

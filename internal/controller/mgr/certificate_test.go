@@ -214,10 +214,10 @@ func TestKeyThatTheDashboardCannotLoadIsRefused(t *testing.T) {
 			corev1.TLSPrivateKeyKey: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded}),
 		}}
 
-		if got := whyUnusable(secret, release.V(20, 2, 4)); !strings.Contains(got, name) || !strings.Contains(got, "algorithm to RSA") {
+		if got := fmt.Sprint(whyUnusable(secret, release.V(20, 2, 4))); !strings.Contains(got, name) || !strings.Contains(got, "algorithm to RSA") {
 			t.Errorf("%s on Ceph 20: %q, want a refusal that names the key's type and the remedy", name, got)
 		}
-		if got := whyUnusable(secret, release.V(21, 2, 0)); got != "" {
+		if got := whyUnusable(secret, release.V(21, 2, 0)); got != nil {
 			t.Errorf("%s on Ceph 21: %q, want no refusal", name, got)
 		}
 	}

@@ -180,12 +180,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	planModules(cl, observed, &plan)
 
 	if plan.Wait == nil && !observed.Stat.Available {
-		plan.Await(&kit.Wait{
-			Reason:  "MgrNotAvailable",
-			Message: "no mgr is active yet",
-			Hint:    "run kubectl castellan why cluster if this lasts",
-			For:     time.Second,
-		})
+		plan.Await(&kit.Wait{Reason: "MgrNotAvailable", Message: "no mgr is active yet", For: time.Second})
 	}
 	return plan
 }

@@ -4,16 +4,15 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
@@ -156,22 +155,18 @@ func unschedulableReason(observed Observed, id string) string {
 	return ""
 }
 
-// unschedulableCondition returns an informational condition, present only while a mgr is
-// unschedulable.
+// unschedulableCondition returns the condition that names the mgrs without a node.
 func unschedulableCondition(observed Observed, count int) kit.Condition {
-	condition := kit.Condition{Type: names.ConditionMgrUnschedulable}
-	var parts []string
+	var problems []cephv1.Problem
 	for i := range count {
-		if why := unschedulableReason(observed, spec.ID(i)); why != "" {
-			parts = append(parts, "cannot schedule mgr "+spec.ID(i)+": "+why)
+		id := spec.ID(i)
+		if why := unschedulableReason(observed, id); why != "" {
+			problems = append(problems, cephv1.Problem{
+				Reason: corev1.PodReasonUnschedulable, Subject: namePrefix + id,
+				Message: "cannot schedule mgr " + id + ": " + why,
+				Remedy:  advice.Do("add a node that fits spec.placement and spec.resources.mgr, or lower spec.mgr.count"),
+			})
 		}
 	}
-
-	if len(parts) > 0 {
-		condition.Status = metav1.ConditionTrue
-		condition.Reason = corev1.PodReasonUnschedulable
-		condition.Message = strings.Join(parts, "; ")
-		condition.Hint = "add a node that fits spec.placement and spec.resources.mgr, or lower spec.mgr.count"
-	}
-	return condition
+	return kit.Reporting(names.ConditionMgrUnschedulable, problems...)
 }

@@ -143,28 +143,30 @@ func dashboardSettings(cl *cephv1.CephCluster, stored []config.Option) []Setting
 	return opts
 }
 
-// planDashboard sets up the dashboard's certificate and admin user. It returns any problem that
+// planDashboard sets up the dashboard's certificate and admin user. It returns the problems that
 // the user must fix.
-func planDashboard(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) (problem string) {
+func planDashboard(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) (problems []cephv1.Problem) {
 	if !cl.Spec.Dashboard.Enabled {
-		return ""
+		return nil
 	}
 
 	state := observed.Dashboard
 	switch {
 	case state.SecretEmpty:
-		problem = cephv1.WithHint("Secret "+PasswordSecret+" has no password", "put one into its key password, or delete the Secret to generate a new one")
+		problems = append(problems, moduleProblem("Secret "+PasswordSecret+" has no password",
+			"put one into its key password, or delete the Secret to generate a new one"))
 	case state.Password.IsZero():
 		plan.Create = append(plan.Create, cephx.Opaque(observed.Cluster, PasswordSecret, map[string][]byte{"password": []byte(state.NewPassword.Reveal())}))
 	}
 
 	if state.KeepsHTTP && cl.Spec.Dashboard.SSLCertificateRef != "" {
-		problem = cephv1.WithHint("spec.dashboard.sslCertificateRef has no effect, because the dashboard already serves HTTP", "set spec.dashboard.ssl to true")
+		problems = append(problems, moduleProblem("spec.dashboard.sslCertificateRef has no effect, because the dashboard already serves HTTP",
+			"set spec.dashboard.ssl to true"))
 	}
 
 	// The remaining commands need the module to run in an active mgr.
 	if !observed.Modules.On(dashboard) || !observed.Stat.Available {
-		return problem
+		return problems
 	}
 	// A self-signed certificate also serves until a Secret that the spec names is usable.
 	if cl.Spec.Dashboard.UsesTLS() && !state.Certificate && !observed.Supplied.usable() {
@@ -173,7 +175,7 @@ func planDashboard(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) (p
 	if !state.Password.IsZero() && !state.PasswordMatches {
 		plan.Do = append(plan.Do, AdminUser{Exists: state.User})
 	}
-	return problem
+	return problems
 }
 
 // observeDashboard reads the dashboard's user and certificate. Only the active mgr knows the user,

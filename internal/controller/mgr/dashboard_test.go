@@ -189,7 +189,7 @@ func TestEmptyPasswordIsReported(t *testing.T) {
 func TestCertificateOfAnHTTPDashboardIsReported(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Dashboard = cephv1.DashboardSpec{Enabled: true, SSLCertificateRef: "tls"}
-	problem := planDashboard(cl, Observed{Dashboard: Dashboard{KeepsHTTP: true}}, &kit.Plan{})
+	problem := kit.Describe(planDashboard(cl, Observed{Dashboard: Dashboard{KeepsHTTP: true}}, &kit.Plan{})...)
 	if !strings.Contains(problem, "set spec.dashboard.ssl to true") {
 		t.Errorf("the problem is %q, want it to ask for spec.dashboard.ssl", problem)
 	}

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
@@ -128,13 +129,13 @@ func removedModules(cl *cephv1.CephCluster) []string {
 //
 // The actions form two groups. Those of planModuleOptions run in order and stop at a failure. The rest are independent.
 func planModules(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
-	var problems []string
+	var problems []cephv1.Problem
 	want := desiredModules(cl)
 	firstModuleAction := len(plan.Do)
 
 	for _, name := range removedModules(cl) { // Ceph keeps listing them as enabled
 		if want[name] {
-			problems = append(problems, cephv1.WithHint("spec.mgr.modules: Ceph 20 has removed the module "+name, "delete its entry"))
+			problems = append(problems, moduleProblem("spec.mgr.modules: Ceph 20 has removed the module "+name, "delete its entry"))
 		}
 		want[name] = false
 	}
@@ -142,7 +143,7 @@ func planModules(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 	version := pods.ServedVersion(cl, observed.Cluster.CephVersion)
 	readBalancerUnsupported := balancesReads(cl) && !version.Has(release.ReadBalancer)
 	if readBalancerUnsupported {
-		problems = append(problems, cephv1.WithHint("spec.mgr.modules: the balancerMode read or upmap-read needs Ceph 19 or later", "upgrade Ceph, or use upmap"))
+		problems = append(problems, moduleProblem("spec.mgr.modules: the balancerMode read or upmap-read needs Ceph 19 or later", "upgrade Ceph, or use upmap"))
 	}
 	planModuleOptions(cl, observed, want[dashboard], readBalancerUnsupported, plan)
 
@@ -156,11 +157,9 @@ func planModules(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 	switches, unavailable := switchModules(observed, want)
 	plan.Do = append(plan.Do, switches...)
 	problems = append(problems, unavailable...)
-	if problem := planDashboard(cl, observed, plan); problem != "" {
-		problems = append(problems, problem)
-	}
-	if problem := observed.Supplied.problem; problem != "" {
-		problems = append(problems, problem)
+	problems = append(problems, planDashboard(cl, observed, plan)...)
+	if problem := observed.Supplied.problem; problem != nil {
+		problems = append(problems, *problem)
 	}
 
 	// Optional turns a refusal into a wait that leaves the cluster ready. While the mgrs themselves are not ready, that
@@ -174,15 +173,12 @@ func planModules(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 		plan.Do = append(plan.Do[:firstIndependent], kit.Each(independent))
 	}
 
-	// A condition without a status is removed, so the condition exists only while there are problems.
-	condition := kit.Condition{Type: names.ConditionMgrModulesConfigured}
-	if len(problems) > 0 {
-		condition.Status = metav1.ConditionFalse
-		condition.Reason = "ModuleNotAvailable"
-		condition.Message = strings.Join(problems, "; ")
-		condition.Hint = cephv1.HintOf(condition.Message)
-	}
-	plan.Conditions = append(plan.Conditions, condition)
+	plan.Conditions = append(plan.Conditions, kit.Reporting(names.ConditionMgrModulesConfigured, problems...))
+}
+
+// moduleProblem returns a problem for names.ConditionMgrModulesConfigured.
+func moduleProblem(message string, remedy advice.Text) cephv1.Problem {
+	return cephv1.Problem{Reason: "ModuleNotAvailable", Severity: cephv1.Blocked, Message: message, Remedy: advice.Do(remedy)}
 }
 
 // planModuleOptions plans the changes to the modules' options and the dashboard's certificate, which run in order.
@@ -217,7 +213,7 @@ func planModuleOptions(cl *cephv1.CephCluster, observed Observed, wantDashboard,
 }
 
 // switchModules returns the actions that enable and disable modules, and why others cannot be switched.
-func switchModules(observed Observed, want map[string]bool) (do []kit.Action, problems []string) {
+func switchModules(observed Observed, want map[string]bool) (do []kit.Action, problems []cephv1.Problem) {
 	// Until a mgr has reported its modules, Ceph lists none as disabled, and every module would look missing.
 	modulesListed := observed.Stat.Available || len(observed.Modules.Disabled) > 0
 	for _, name := range slices.Sorted(maps.Keys(want)) {
@@ -226,12 +222,12 @@ func switchModules(observed Observed, want map[string]bool) (do []kit.Action, pr
 		}
 		switch {
 		case slices.Contains(observed.Modules.AlwaysOn, name):
-			problems = append(problems, cephv1.WithHint("spec.mgr.modules: "+name+" is always on and cannot be disabled", "delete its entry"))
+			problems = append(problems, moduleProblem("spec.mgr.modules: "+name+" is always on and cannot be disabled", "delete its entry"))
 		case !want[name]:
 			do = append(do, cephmgr.DisableModule(name))
 		case modulesListed:
 			if why := cannotRun(observed.Modules, name); why != "" {
-				problems = append(problems, cephv1.WithHint("mgr module "+name+": "+why, "change "+fieldOf(name)+" or spec.cephVersion.image"))
+				problems = append(problems, moduleProblem("mgr module "+name+": "+why, "change "+fieldOf(name)+" or spec.cephVersion.image"))
 			} else if observed.Stat.Available {
 				do = append(do, cephmgr.EnableModule(name, false))
 			}
@@ -241,7 +237,7 @@ func switchModules(observed Observed, want map[string]bool) (do []kit.Action, pr
 }
 
 // fieldOf returns the field of the spec that enables a module.
-func fieldOf(module string) string {
+func fieldOf(module string) advice.Text {
 	switch module {
 	case dashboard:
 		return "spec.dashboard.enabled"
@@ -360,7 +356,8 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	if optional, ok := action.(Optional); ok {
 		err := c.Do(ctx, cl, optional.Action)
 		if ceph.Errno(err) != 0 {
-			return kit.Waiting(kit.Wait{Reason: spec.ReasonModuleFailed, Message: optional.String() + ": " + err.Error(), Blocked: true, For: 5 * time.Second})
+			message := optional.String() + ": " + err.Error()
+			return kit.Waiting(kit.Wait{Reason: spec.ReasonModuleFailed, Message: message, Severity: cephv1.Blocked, For: 5 * time.Second})
 		}
 		return err
 	}

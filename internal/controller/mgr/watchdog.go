@@ -12,6 +12,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
@@ -178,13 +179,11 @@ func (*Watchdog) Plan(cl *cephv1.CephCluster, probe Probe) kit.Plan {
 		next.Status.MgrUnresponsiveSince = new(metav1.NewTime(probe.Now))
 	}
 	plan.Status = next
-	plan.Conditions[0] = kit.Condition{
-		Type:    names.ConditionMgrUnresponsive,
-		Status:  metav1.ConditionTrue,
-		Reason:  "MgrUnresponsive",
+	plan.Conditions[0] = kit.Reporting(names.ConditionMgrUnresponsive, cephv1.Problem{
+		Reason: "MgrUnresponsive", Subject: namePrefix + probe.Unresponsive,
 		Message: problem + "; " + outlook,
-		Hint:    "check the network to it, or run kubectl castellan -n " + cl.Namespace + " ceph mgr fail",
-	}
+		Remedy:  advice.Do("check the network to it, or fail it over").Plugin(cl.Namespace, "ceph mgr fail"),
+	})
 	return plan
 }
 

@@ -67,10 +67,10 @@ func (c *Controller) confirmKeepsQuorum(ctx context.Context, cl *cephv1.CephClus
 
 	if !plan.KeepsQuorum(inQuorum, check.Mon) {
 		return &kit.Wait{
-			Reason:  "MonRemovalBlocked",
-			Message: "mon " + check.Mon + " cannot be removed: the other mons would have no quorum",
-			Blocked: true,
-			For:     15 * time.Second,
+			Reason:   "MonRemovalBlocked",
+			Message:  "mon " + check.Mon + " cannot be removed: the other mons would have no quorum",
+			Severity: cephv1.Blocked,
+			For:      15 * time.Second,
 		}, nil
 	}
 
@@ -104,7 +104,7 @@ func (c *Controller) readQuorumMembers(ctx context.Context, cl *cephv1.CephClust
 
 // confirmStoreGone re-reads the pod live, then the quorum status.
 func (c *Controller) confirmStoreGone(ctx context.Context, cl *cephv1.CephCluster, check StoreGone) (*kit.Wait, error) {
-	wait := &kit.Wait{Reason: plan.ReasonStoreMissing, Object: "mon." + check.Mon, For: time.Second}
+	wait := &kit.Wait{Reason: plan.ReasonStoreMissing, Subject: "mon." + check.Mon, For: time.Second}
 
 	var pod corev1.Pod
 	found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: check.Pod}, &pod)

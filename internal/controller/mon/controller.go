@@ -172,7 +172,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	observed.KeyVersion = rotation.MonKeyring
 
 	observed.State = plan.State{
-		Now: observed.Now, List: observed.Stored.List, Mons: map[string]plan.Mon{}, External: cl.Spec.Mon.ExternalMonIDs,
+		Namespace: cl.Namespace, Now: observed.Now, List: observed.Stored.List, Mons: map[string]plan.Mon{}, External: cl.Spec.Mon.ExternalMonIDs,
 		Spec: planSpec(cl, cluster.Settings, observed.Cluster.HostNetwork), Paused: rollout.Paused(cl),
 	}
 	if observed.Version != "" {
@@ -196,7 +196,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		}
 		observed.State.FirstID = stores.FirstMon()
 		if wait := stores.Wait(); wait != nil {
-			observed.State.EarlierStores = &plan.Action{Kind: plan.Await, Reason: wait.Reason, Message: wait.Message, Hint: wait.Hint, Blocked: wait.Blocked}
+			observed.State.EarlierStores = &plan.Action{Kind: plan.Await, Problem: wait.Problem}
 		}
 	}
 

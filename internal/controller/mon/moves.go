@@ -18,6 +18,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
@@ -384,13 +385,13 @@ func (s *Observed) explainMoves(step *kit.Wait) *kit.Wait {
 // heldMovesCondition returns the condition that names the mons whose move waits for the user: because rollouts are paused,
 // because a move has failed, or because the mon was adopted as it is.
 func (s *Observed) heldMovesCondition() kit.Condition {
-	held := func(reason string, ids []string, remedy string) kit.Condition {
-		return kit.Condition{Type: names.ConditionMonMoveHeld, Status: metav1.ConditionTrue, Reason: reason, Message: s.describeMoves(ids), Hint: remedy}
+	held := func(reason, message string, remedy advice.Remedy) kit.Condition {
+		return kit.Reporting(names.ConditionMonMoveHeld, cephv1.Problem{Reason: reason, Severity: cephv1.Warning, Message: message, Remedy: remedy})
 	}
 
 	moving := s.State.ToMove()
 	if len(moving) > 0 && s.State.Paused {
-		return held(rollout.ReasonPaused, moving, "remove the annotation "+names.PauseRolloutAnnotation+" from the CephCluster")
+		return held(rollout.ReasonPaused, s.describeMoves(moving), advice.Do("remove the annotation "+names.PauseRolloutAnnotation+" from the CephCluster"))
 	}
 
 	staying := slices.DeleteFunc(s.State.List.IDs(), func(id string) bool {
@@ -401,11 +402,15 @@ func (s *Observed) heldMovesCondition() kit.Condition {
 		return kit.Condition{Type: names.ConditionMonMoveHeld}
 	}
 
-	command := "run kubectl castellan mons move " + staying[0]
 	if _, cause, failed := strings.Cut(s.State.List.FailedMove, " "); failed {
-		return held(reasonMoveFailed, staying, cause+"; correct or revert the spec, or to try again, "+command)
+		return held(reasonMoveFailed, s.describeMoves(staying)+"; "+cause, advice.Do("correct or revert the spec").Otherwise(s.moveMon("try again", staying[0])))
 	}
-	return held("Adopted", staying, "it was adopted or placed like this: "+command)
+	return held("Adopted", s.describeMoves(staying)+"; it was adopted or placed like this", s.moveMon("move it", staying[0]))
+}
+
+// moveMon returns the remedy that replaces mon id with a new mon.
+func (s *Observed) moveMon(text advice.Text, id string) advice.Remedy {
+	return advice.Do(text).Plugin(s.State.Namespace, "mons move %s", id)
 }
 
 const reasonMoveFailed = "MonMoveFailed"
@@ -413,9 +418,8 @@ const reasonMoveFailed = "MonMoveFailed"
 // planGiveUp plans the step GiveUpMove. It records the failed move in the endpoints, and removes the user's request for the move.
 func planGiveUp(cl *cephv1.CephCluster, observed Observed, step plan.Action, result *kit.Plan) error {
 	id := step.IDs[0]
-	result.Events = append(result.Events, kit.Event{
-		Warning: true, Reason: reasonMoveFailed, Message: step.Message + "; to try again, run kubectl castellan mons move " + id,
-	})
+	failure := cephv1.Problem{Message: step.Message, Remedy: observed.moveMon("to try again", id)}
+	result.Events = append(result.Events, kit.Event{Warning: true, Reason: reasonMoveFailed, Message: failure.String()})
 
 	// Only the moves that the spec asks for would start again by themselves, so only those need a record. With a record, the
 	// requests on all mons are removed, because expireFailedMove would take any request for a wish to try again.

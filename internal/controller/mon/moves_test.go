@@ -185,8 +185,8 @@ func TestAdoptionMovesNoMon(t *testing.T) {
 
 	for _, when := range []string{"during", "after"} {
 		observed := fixture.observe(notOnN1)
-		if moving, held := observed.State.ToMove(), observed.heldMovesCondition(); len(moving) > 0 || !strings.Contains(held.Text(), "mons move a") {
-			t.Errorf("%s the adoption, %v move with the condition %q; want none, and the command", when, moving, held.Text())
+		if moving, held := observed.State.ToMove(), observed.heldMovesCondition(); len(moving) > 0 || !strings.Contains(held.Message, "mons move a") {
+			t.Errorf("%s the adoption, %v move with the condition %q; want none, and the command", when, moving, held.Message)
 		}
 		fixture.deployments["a"] = observed.desiredDeployment(fixture.cl, "a")
 	}
@@ -330,7 +330,7 @@ func TestCorruptStoreIsRebuilt(t *testing.T) {
 		if next := plan.Next(observed.State); (next.Kind == plan.RebuildStore) != c.want {
 			t.Errorf("%s: the next step is %s, want a rebuild: %t", name, next, c.want)
 		}
-		if why := diagnose.Pod(pod); strings.Contains(why, "sets the store aside") != c.want {
+		if why := diagnose.Pod(pod); strings.Contains(fmt.Sprint(why), "sets the store aside") != c.want {
 			t.Errorf("%s: the diagnosis is %q, want it to announce a rebuild: %t", name, why, c.want)
 		}
 	}

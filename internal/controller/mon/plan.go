@@ -5,6 +5,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
@@ -26,7 +27,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	// The first mons are not created from a volumeClaimTemplate that is refused. Later mons get fallback storage instead.
 	if refusal := observed.firstTemplateRefusal(cl); refusal != "" && len(observed.State.List.Mons) == 0 {
 		// This is no terminal error, because a change of the StorageClasses ends it too.
-		wait := &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: refusal, Blocked: true, For: time.Minute}
+		wait := &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: refusal, Severity: cephv1.Blocked, For: time.Minute}
 		return kit.Plan{Wait: wait, Conditions: advisoryConditions(cl, observed)}
 	}
 
@@ -133,12 +134,12 @@ func changingWait(observed Observed, step plan.Action) *kit.Wait {
 // whose nodes have changed their addresses.
 func addressChangedWait(observed Observed, changes string, wait kit.Wait) *kit.Wait {
 	switch {
-	case wait.Blocked || !observed.State.Quorum:
+	case wait.NeedsPerson() || !observed.State.Quorum:
 		wait.Message = changes + "; " + wait.Message
 	case observed.State.Spec.OutTimeout == 0:
 		wait.Message = changes
-		wait.Hint = "restore the address, or enable failover in spec.healthCheck.daemonHealth.mon"
-		wait.Blocked = true
+		wait.Remedy = advice.Do("restore the address, or enable failover in spec.healthCheck.daemonHealth.mon")
+		wait.Severity = cephv1.Blocked
 	default:
 		wait.Message = changes + ", so the mon is being replaced"
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -58,7 +59,8 @@ func (s *Observed) addCanaryPod(pod *corev1.Pod) {
 		}
 		if kube.Unschedulable(pod) != "" {
 			diagnosis := diagnose.Inspect(pod)
-			mon.Canary.Refused = cephv1.WithHint("its canary "+diagnosis.Problem, diagnosis.Remedy)
+			mon.Canary.Refused = "its canary " + diagnosis.Problem
+			mon.Canary.Remedy = diagnosis.Remedy
 		}
 	})
 }
@@ -92,7 +94,7 @@ func (s *Observed) addMonPod(cl *cephv1.CephCluster, pod *corev1.Pod) {
 			mon.Unschedulable = true
 			mon.PendingSince = pod.CreationTimestamp.Time
 		}
-		mon.Problem = cmp.Or(mon.Problem, diagnosis.String())
+		mon.Problem = cmp.Or(mon.Problem, ptr.Deref(diagnosis.AsProblem(), cephv1.Problem{}).Message)
 		mon.Ready = mon.Ready || podReady(pod)
 		mon.Started = cmp.Or(monStartTime(pod), mon.Started)
 		mon.StoreForeign = cmp.Or(mon.StoreForeign, storeForeign(pod))

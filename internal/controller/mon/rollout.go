@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
@@ -85,9 +86,9 @@ func (s *Observed) refuseDowngrade() *kit.Wait {
 	}
 
 	return &kit.Wait{
-		Reason: budget.ReasonMon, Blocked: true, For: time.Minute,
+		Reason: budget.ReasonMon, Severity: cephv1.Blocked, For: time.Minute,
 		Message: fmt.Sprintf("no mon is restarted with Ceph %s, which cannot open their stores: all have run Ceph %d", accepted, s.Monmap.MinMonRelease),
-		Hint:    fmt.Sprintf("set spec.cephVersion.image to Ceph %d or newer", s.Monmap.MinMonRelease),
+		Remedy:  advice.Do("set spec.cephVersion.image to Ceph %d or newer", s.Monmap.MinMonRelease),
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -26,7 +27,7 @@ func planStep(cl *cephv1.CephCluster, observed Observed, step plan.Action, resul
 		return nil
 
 	case plan.Await:
-		result.Await(&kit.Wait{Reason: step.Reason, Message: step.Message, Hint: step.Hint, Blocked: step.Blocked, For: pollInterval(observed)})
+		result.Await(&kit.Wait{Problem: step.Problem, For: pollInterval(observed)})
 		if step.Reason == plan.ReasonRestarting || step.Reason == plan.ReasonSoaking {
 			result.Wait.For = min(result.Wait.For, time.Second)
 		}
@@ -40,7 +41,7 @@ func planStep(cl *cephv1.CephCluster, observed Observed, step plan.Action, resul
 		}
 		if exportsServices(cl) {
 			result.Await(&kit.Wait{Reason: "PlacingMon", Message: "mon " + joinIDs(step.IDs) + " has no exported address yet", For: pollInterval(observed),
-				Hint: "check spec.network.multiClusterService.clusterID and status.components.network"})
+				Remedy: advice.Do("check spec.network.multiClusterService.clusterID")})
 		}
 
 	case plan.Record, plan.RecordJoined, plan.Reserve, plan.RebuildStore:

@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -128,12 +127,11 @@ func (s *Observed) firstTemplateRefusal(cl *cephv1.CephCluster) string {
 
 // refusedVolumesCondition returns the condition for a refused volumeClaimTemplate.
 func (s *Observed) refusedVolumesCondition(cl *cephv1.CephCluster) kit.Condition {
-	condition := kit.Condition{Type: names.ConditionMonVolumeRefused, Message: s.firstTemplateRefusal(cl)}
-	if condition.Message != "" {
-		condition.Status = metav1.ConditionTrue
-		condition.Reason = "OwnStorageClass"
+	refusal := s.firstTemplateRefusal(cl)
+	if refusal == "" {
+		return kit.Reporting(names.ConditionMonVolumeRefused)
 	}
-	return condition
+	return kit.Reporting(names.ConditionMonVolumeRefused, cephv1.Problem{Reason: "OwnStorageClass", Message: refusal})
 }
 
 // claimFor returns the storage of a new mon in a zone. Nil is a host path.

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -20,9 +20,9 @@ import (
 // invalidSpecWait reports an invalid spec as a wait instead of a terminal error, so that existing
 // mons are still managed.
 func invalidSpecWait(specErr error, result kit.Plan) *kit.Wait {
-	wait := kit.Wait{Reason: kit.ReasonInvalidSpec, Message: specErr.Error(), Blocked: true, For: result.Next}
+	wait := kit.Wait{Reason: kit.ReasonInvalidSpec, Message: specErr.Error(), Severity: cephv1.Blocked, For: result.Next}
 	if result.Wait != nil {
-		wait.Message = wait.Message + "; " + result.Wait.Message
+		wait.Others = result.Wait.Problems()
 		wait.For = result.Wait.For
 	}
 	return &wait
@@ -41,22 +41,29 @@ func (c *Controller) readEndpointsDeletion(ctx context.Context, cl *cephv1.CephC
 
 // advisoryConditions returns informational conditions that block nothing.
 func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Condition {
-	deleted := kit.Condition{Type: names.ConditionMonEndpointsDeleted}
+	var deleted, msgr1 []cephv1.Problem
 	if observed.ListDeleted {
-		deleted.Status = metav1.ConditionTrue
-		deleted.Reason = "HeldByFinalizer"
-		deleted.Message = "ConfigMap " + endpoints.ConfigMap + " has been deleted and is not recreated yet. " +
-			"If this lasts, back it up, because the mons cannot be located without it; see " + names.DocsURL + "operations/mons.md"
+		deleted = append(deleted, cephv1.Problem{
+			Reason:  "HeldByFinalizer",
+			Message: "ConfigMap " + endpoints.ConfigMap + " has been deleted and is not recreated yet",
+			Remedy:  advice.Do("back it up, because the mons cannot be located without it").Guide("operations/mons.md#the-secret-or-configmap-was-deleted"),
+		})
 	}
-	msgr1 := kit.Condition{Type: names.ConditionMonMessengerV1}
-	if old := msgr1Mons(cl, observed.State.List); len(old) > 0 {
-		msgr1.Status = metav1.ConditionTrue
-		msgr1.Reason = "MonsPredateSetting"
-		msgr1.Message = fmt.Sprintf("spec.network.connections began to require msgr2 after the creation of mon %s, so port %d still accepts "+
-			"unencrypted msgr1 connections there. Only new mons use msgr2 alone: run kubectl castellan mons move for each", joinIDs(old), endpoints.PortV1)
+	for _, id := range msgr1Mons(cl, observed.State.List) {
+		msgr1 = append(msgr1, cephv1.Problem{
+			Reason: "MonsPredateSetting", Severity: cephv1.Warning, Subject: namePrefix + id,
+			Message: fmt.Sprintf("spec.network.connections began to require msgr2 after the creation of mon.%s, so its port %d still accepts "+
+				"unencrypted msgr1 connections", id, endpoints.PortV1),
+			Remedy: advice.Do("replace it with a new mon, which uses msgr2 alone").Plugin(cl.Namespace, "mons move %s", id),
+		})
 	}
 
-	return []kit.Condition{deleted, msgr1, observed.heldMovesCondition(), observed.refusedVolumesCondition(cl)}
+	return []kit.Condition{
+		kit.Reporting(names.ConditionMonEndpointsDeleted, deleted...),
+		kit.Reporting(names.ConditionMonMessengerV1, msgr1...),
+		observed.heldMovesCondition(),
+		observed.refusedVolumesCondition(cl),
+	}
 }
 
 // msgr1Mons returns the mons that accept msgr1 although the spec requires msgr2.

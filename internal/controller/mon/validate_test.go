@@ -28,7 +28,7 @@ func TestQuestionableSpecIsApplied(t *testing.T) {
 	cl.Spec.HealthCheck.DaemonHealth.Monitor.Timeout = "soon"
 	observed, result := observeWith(t, newStores(t, objs...), cl, ceph)
 	usual.State.Spec.Count = 4
-	if result.Err != nil || result.Wait != nil && result.Wait.Blocked || !reflect.DeepEqual(observed.State.Spec, usual.State.Spec) {
+	if result.Err != nil || result.Wait != nil && result.Wait.NeedsPerson() || !reflect.DeepEqual(observed.State.Spec, usual.State.Spec) {
 		t.Errorf("the settings are %+v with the plan %s, want %+v and no error or block", observed.State.Spec, result, usual.State.Spec)
 	}
 

@@ -6,10 +6,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/pvctemplate"
@@ -61,7 +61,7 @@ func (c *Controller) readKeptPVCs(ctx context.Context, cl *cephv1.CephCluster, o
 // remaining differences. It needs neither a quorum nor the disruption budget: it stops no mon, and a full
 // volume may be why a mon is down.
 func (s *Observed) planVolumes(cl *cephv1.CephCluster) (expansions kit.Each, condition kit.Condition) {
-	var differences []string
+	var differences []cephv1.Problem
 	for _, id := range s.State.List.IDs() {
 		pvc := s.KeptPVCs[id]
 		if pvc == nil {
@@ -71,42 +71,44 @@ func (s *Observed) planVolumes(cl *cephv1.CephCluster) (expansions kit.Each, con
 		zone := s.zoneOf(cl, id)
 		claim := cl.Spec.Mon.ClaimFor(zone)
 		template := claim.ToPVC()
-		moveHint := "run kubectl castellan mons move " + id
 
-		grow, difference := pvctemplate.Resize(pvc, template, s.Expandable, moveHint)
+		grow, difference := pvctemplate.Resize(pvc, template, s.Expandable, "move its mon")
 		if grow {
 			expansions = append(expansions, kit.Edit("expanding PVC "+pvc.Name, pvc, func(to *corev1.PersistentVolumeClaim) { pvctemplate.Grow(to, template) }))
 		}
 
-		// A PVC that was made from the current template can differ from it only through an admission webhook. That is not
-		// reported, because a new PVC would differ in the same way.
-		if difference == "" && pvc.Annotations[names.MonClaimAnnotation] != claimVersion(s.Cluster, claim) {
-			difference = s.otherDifference(id, pvc, template, moveHint)
+		problem := cephv1.Problem{Reason: "PVCsDiffer", Severity: cephv1.Warning, Message: difference, Remedy: s.moveMon("to give it a new PVC", id)}
+		isExpanding := difference != "" && pvc.Spec.Resources.Requests.Storage().Equal(*template.Spec.Resources.Requests.Storage())
+		switch {
+		case isExpanding:
+			problem.Severity = cephv1.Waiting
+		case difference == "" && pvc.Annotations[names.MonClaimAnnotation] != claimVersion(s.Cluster, claim):
+			// A PVC that was made from the current template can differ from it only through an admission webhook. That is not
+			// reported, because a new PVC would differ in the same way.
+			problem = problem.Because(s.otherDifference(id, pvc, template))
 		}
-		if difference != "" {
-			differences = append(differences, templateField(cl, zone)+": "+difference)
+		if problem.Message != "" {
+			problem.Message = templateField(cl, zone) + ": " + problem.Message
+			differences = append(differences, problem)
 		}
 	}
-
-	condition.Type = names.ConditionMonVolumesApplied
-	if len(differences) > 0 {
-		condition.Status = metav1.ConditionFalse
-		condition.Reason = "PVCsDiffer"
-		condition.Message = kit.FewOf(differences, "; ")
-	}
-	return expansions, condition
+	return expansions, kit.Reporting(names.ConditionMonVolumesApplied, differences...)
 }
 
-// otherDifference says how a mon's PVC differs from its template apart from the size, or returns "".
-func (s *Observed) otherDifference(id string, pvc, template *corev1.PersistentVolumeClaim, moveHint string) string {
+// otherDifference says how a mon's PVC differs from its template apart from the size, or returns nil. It has a remedy
+// only if the PVC can be corrected in place.
+func (s *Observed) otherDifference(id string, pvc, template *corev1.PersistentVolumeClaim) *cephv1.Problem {
 	if !pvctemplate.Follows(pvc, template) {
-		return "PVC " + pvc.Name + " keeps its earlier accessModes or selector; " + moveHint
+		return &cephv1.Problem{Message: "PVC " + pvc.Name + " keeps its earlier accessModes or selector"}
 	}
 
 	own := podspec.Labels(s.Cluster, spec.Daemon(s.Cluster, spec.Mon{ID: id}))
 	setByOperator := func(key string) bool { return own[key] != "" || key == names.MonClaimAnnotation }
 	if found := pvctemplate.Lacking(pvc, template, setByOperator); len(found) > 0 {
-		return "PVC " + pvc.Name + " lacks the template's " + kit.Few(found) + "; use kubectl edit pvc"
+		return &cephv1.Problem{
+			Message: "PVC " + pvc.Name + " lacks the template's " + kit.Few(found),
+			Remedy:  advice.Do("edit the PVC").Kubectl(pvc.Namespace, "edit pvc %s", pvc.Name),
+		}
 	}
-	return ""
+	return nil
 }

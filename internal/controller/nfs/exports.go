@@ -13,6 +13,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
@@ -165,7 +166,7 @@ func (s *state) planExportRemoval(desired []ganesha.Export) kit.Plan {
 		// The mgr truncates a long index when it removes an export. That does not matter if the whole CephNFS is being deleted.
 		if len(s.index) > ganesha.MaxIndexForRemoval && !s.removing() {
 			message := fmt.Sprintf("spec.exports: cannot remove %s: the mgr would drop some of the other %d exports", export.Pseudo, len(s.existing)-1)
-			plan.Await(child.Blocked(child.ReasonRefused, message, "put the entry back and restrict its clients"))
+			plan.Await(child.Blocked(child.ReasonRefused, message, advice.Do("put the entry back and restrict its clients")))
 			continue
 		}
 		plan.Do = append(plan.Do, kit.IfStillPlanned(export.Remove()))
@@ -258,8 +259,9 @@ func (s *state) planExport(field string, desired ganesha.Export, mgrChecksPath b
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoFilesystem, Message: message, For: 2 * time.Second}}
 	}
 
-	hint := "set " + field + ".path to a directory that exists; that of a PVC is in the attribute subvolumePath of its PersistentVolume"
-	apply := child.Refusable{Change: desired.Apply(), Hint: hint}
+	remedy := advice.Do("set the path of export %s to a directory that exists", desired.Pseudo).
+		Then("that of a PVC is in the attribute subvolumePath of its PersistentVolume")
+	apply := child.Refusable{Change: desired.Apply(), Remedy: remedy}
 	firstAttempt := s.owned[desired.Pseudo] == 0
 
 	// ifDirectory has to mount the filesystem, which takes time. The first attempt skips that if the mgr checks the path itself.
@@ -283,7 +285,7 @@ func (a ifDirectory) Do(ctx context.Context, c ceph.Commander) error {
 		return err
 	})
 	if err != nil {
-		return kit.Waiting(*child.Blocked(child.ReasonRefused, a.What+": "+err.Error(), a.Hint))
+		return kit.Waiting(*child.Blocked(child.ReasonRefused, a.What+": "+err.Error(), a.Remedy))
 	}
 	return a.Refusable.Do(ctx, c)
 }

@@ -20,6 +20,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
@@ -80,7 +81,7 @@ func (c *controller) observeMountedServers(ctx context.Context, observed *state,
 // observePool reads the pool .nfs and the servers' objects in it. If the pool may have to be created or released, it looks
 // for a CephBlockPool that defines it.
 func (c *controller) observePool(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
-	observed.pools, err = pools.ObserveLayout(ctx, cluster.Ceph, &cluster.Object.Spec)
+	observed.pools, err = pools.ObserveLayout(ctx, cluster.Ceph, cluster.Object)
 	if err != nil {
 		return err
 	}
@@ -152,7 +153,7 @@ func (s *state) planPrerequisites() (plan kit.Plan) {
 		// One PG is enough for a few small objects, and becomes active soonest.
 		step(pools.Create{Change: pool.Create(pool.Spec{Name: ganesha.Pool, Type: "replicated", PGNum: 1, PGNumMin: 1})})
 	case s.pool.Type != pool.TypeReplicated:
-		plan.Wait = child.Blocked(ReasonNoPool, "pool "+ganesha.Pool+" is erasure coded", "replace it with a replicated pool")
+		plan.Wait = child.Blocked(ReasonNoPool, "pool "+ganesha.Pool+" is erasure coded", advice.Do("replace it with a replicated pool"))
 	case len(s.pool.Applications) == 0:
 		step(pool.EnableApplication(ganesha.Pool, ganesha.Module, false))
 	case s.index == nil:
@@ -260,7 +261,7 @@ func (c *controller) mayStop(ctx context.Context, observed *state, stopping []st
 			return &kit.Wait{
 				Reason:  ReasonServerDown,
 				Message: fmt.Sprintf("server %s could not start again while server %s is down", kit.Few(stopping), id),
-				Hint:    "repair Deployment " + observed.Name(id),
+				Remedy:  advice.Do("repair Deployment %s", observed.Name(id)),
 				For:     5 * time.Second,
 			}, nil
 		}

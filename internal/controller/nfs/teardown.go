@@ -12,6 +12,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
@@ -19,6 +20,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
+
+// maxRemoveCommands is the number of exports for which a blocked deletion shows the command that removes them.
+const maxRemoveCommands = 5
 
 // deletion is the state that is read only during a deletion.
 type deletion struct {
@@ -82,7 +86,11 @@ func (c *controller) observeDeletion(ctx context.Context, observed *state, clust
 
 	found, err := child.Consumers(c.reader, cluster).Find(ctx, observed.places()...)
 	observed.blockers = found.Blockers()
-	observed.blockers.Add("export", foreign...)
+	remove := advice.Do("remove them, which keeps their files")
+	for _, path := range foreign[:min(len(foreign), maxRemoveCommands)] {
+		remove = remove.Plugin(observed.NFS.Namespace, "ceph nfs export rm %s %s", observed.NFS.Name, path)
+	}
+	observed.blockers.Add(kit.Blocker{Kind: "export", Names: foreign, Remedy: remove, Empty: true})
 	return errors.Join(authErr, storedErr, err)
 }
 
@@ -111,15 +119,12 @@ func (*controller) TeardownSparesProvider() {}
 
 // Teardown removes the declared exports, then the servers, then all that is left in Ceph. The pool stays,
 // because all CephNFSes share it.
-func (*controller) Teardown(nfs *cephv1.CephNFS, cluster access.Cluster, observed state) kit.Plan {
+func (*controller) Teardown(nfs *cephv1.CephNFS, _ access.Cluster, observed state) kit.Plan {
 	if CheckName(nfs) != nil {
 		return kit.Plan{}
 	}
-	if !observed.removing() && cluster.External() {
-		return kit.Plan{Wait: observed.blockers.Wait("delete the volumes")}
-	}
 	if !observed.removing() {
-		return kit.Plan{Wait: observed.blockers.Wait("delete the volumes, and remove other exports with `ceph nfs export rm " + nfs.Name + " PATH`")}
+		return kit.Plan{Wait: observed.blockers.Wait(kit.DeleteThem)}
 	}
 
 	// The exports are removed while the servers still run, because a running server unmounts a removed export. A server that is

@@ -172,7 +172,7 @@ func TestMonitors(t *testing.T) {
 	observed := Observed{Now: time.Now(), Facts: &wire.ImageFacts{UID: 1, GID: 1, Exporter: true}, FactsImage: oldImage, KeyVersions: map[string]string{spec.CrashSecret: "1", spec.ExporterSecret: "1"}}
 	observed.Cluster.Namespace = ns
 	c := &Controller{}
-	if p := c.Plan(cl, observed); p.Wait == nil || p.Wait.Reason != "NoServiceMonitors" || !p.Wait.Blocked {
+	if p := c.Plan(cl, observed); p.Wait == nil || p.Wait.Reason != "NoServiceMonitors" || !p.Wait.NeedsPerson() {
 		t.Errorf("without the CRD: %s, want the blocked wait NoServiceMonitors", p)
 	}
 

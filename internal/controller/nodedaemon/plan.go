@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
@@ -114,20 +115,20 @@ func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		if err == nil {
 			return kit.Plan{Apply: []kit.Object{spec.FactsMap(observed.Cluster, want, facts)}}
 		}
-		run.Problem = cephv1.WithHint(err.Error(), "")
+		run.Problem = &cephv1.Problem{Message: err.Error()}
 	}
 
 	plan = run.Plan(job, observed.Now)
 	plan.Await(&kit.Wait{
 		Reason:  "InspectingImage",
 		Message: "inspecting " + want + " for the ceph UID and binaries",
-		Object:  "Job " + spec.FactsApp,
+		Subject: "Job " + spec.FactsApp,
 		For:     time.Minute,
 	})
-	if run.Problem != "" {
-		plan.Wait.Message = want + " could not be inspected for the ceph UID and binaries: " + run.Problem
-		plan.Wait.Hint = cephv1.HintOf(run.Problem)
-		plan.Wait.Blocked = true
+	if run.Problem != nil {
+		plan.Wait.Message = want + " could not be inspected for the ceph UID and binaries"
+		plan.Wait.Severity = cephv1.Blocked
+		plan.Wait.Problem = plan.Wait.Because(run.Problem)
 	}
 	return plan
 }
@@ -347,11 +348,11 @@ func planServiceMonitors(cl *cephv1.CephCluster, observed Observed, metrics, exp
 	monitoring := &cl.Spec.Monitoring
 	if monitoring.Enabled && metrics && !observed.HasMonitorCRD {
 		plan.Await(&kit.Wait{
-			Reason:  "NoServiceMonitors",
-			Message: "spec.monitoring.enabled is set, but the ServiceMonitor CRD is not installed",
-			Blocked: true,
-			For:     5 * time.Minute,
-			Hint:    "install the Prometheus operator, or set spec.monitoring.enabled to false; metrics are served without it",
+			Reason:   "NoServiceMonitors",
+			Message:  "spec.monitoring.enabled is set, but the ServiceMonitor CRD is not installed",
+			Severity: cephv1.Blocked,
+			For:      5 * time.Minute,
+			Remedy:   advice.Do("install the Prometheus operator, or set spec.monitoring.enabled to false; metrics are served without it"),
 		})
 	}
 	if !observed.HasMonitorCRD {

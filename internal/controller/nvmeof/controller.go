@@ -20,6 +20,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
@@ -102,8 +103,8 @@ type state struct {
 func (s *state) refuse(p kit.Plan) { s.refusal = cmp.Or(s.refusal, &p) }
 
 // block refuses with a wait for something that the user has to repair.
-func (s *state) block(reason, message, hint string) {
-	s.refuse(kit.Plan{Wait: &kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: poll}})
+func (s *state) block(reason, message string, remedy advice.Remedy) {
+	s.refuse(kit.Plan{Wait: &kit.Wait{Reason: reason, Message: message, Remedy: remedy, Severity: cephv1.Blocked, For: poll}})
 }
 
 func (s *state) key(name string) kit.Key { return kit.Key{Namespace: s.gw.Namespace, Name: name} }
@@ -121,7 +122,7 @@ func (c controller) Observe(ctx context.Context, gw *cephv1.CephNVMeOFGateway, c
 	observed.userSettings = podspec.UserOfChild(gw)
 
 	if version, _ := release.ParseLabel(cluster.Pods.CephVersion); version.Major < 20 {
-		observed.block(kit.ReasonCephTooOld, "NVMe-oF gateways need Ceph 20 or later", "upgrade spec.cephVersion of the CephCluster")
+		observed.block(kit.ReasonCephTooOld, "NVMe-oF gateways need Ceph 20 or later", advice.Do("upgrade spec.cephVersion of the CephCluster"))
 	} else if invalid := validateName(gw, ""); invalid != nil {
 		observed.refuse(kit.Plan{Err: invalid})
 	}
@@ -171,14 +172,14 @@ func (s *state) resolveOptions(cluster access.Cluster, custom string) {
 
 	ref := s.gw.Spec.ConfigMapRef
 	if ref != "" && custom == "" {
-		s.block(ReasonConfigUnusable, "spec.configMapRef: there is no ConfigMap "+ref+" with the key "+configKey, "create it")
+		s.block(ReasonConfigUnusable, "spec.configMapRef: there is no ConfigMap "+ref+" with the key "+configKey, advice.Do("create it"))
 		return
 	}
 
 	var invalid error
 	s.options, invalid = configure(&s.gw.Spec, custom)
 	if invalid != nil && ref != "" {
-		s.block(ReasonConfigUnusable, invalid.Error(), "edit ConfigMap "+ref)
+		s.block(ReasonConfigUnusable, invalid.Error(), advice.Do("edit ConfigMap %s", ref))
 	} else if invalid != nil {
 		s.refuse(kit.Plan{Err: invalid})
 	}
@@ -222,7 +223,7 @@ func observeCeph(ctx context.Context, observed *state, cluster access.Cluster) e
 	}
 	name := observed.gw.PoolName()
 	if _, ok := pools.Pools[name]; !ok {
-		observed.block(ReasonPoolNotFound, "pool "+name+" does not exist", "create a CephBlockPool for it, or set spec.pool")
+		observed.block(ReasonPoolNotFound, "pool "+name+" does not exist", advice.Do("create a CephBlockPool for it, or set spec.pool"))
 	}
 
 	entities, err := auth.Recent(ctx, cluster.Recent())
@@ -391,7 +392,7 @@ func (controller) Plan(gw *cephv1.CephNVMeOFGateway, _ access.Cluster, observed 
 	plan.Await(observed.keptWait)
 	if plan.Wait == nil && len(down) > 0 {
 		plan.Wait = &kit.Wait{Reason: ReasonUnavailable, Message: "the mons get no beacons from " + strings.Join(down, ", "),
-			Hint: "check the route from the gateway's pod to the mons in ConfigMap rook-ceph-mon-endpoints", For: poll}
+			Remedy: advice.Do("check the route from the gateway's pod to the mons in ConfigMap rook-ceph-mon-endpoints"), For: poll}
 	}
 	return plan
 }

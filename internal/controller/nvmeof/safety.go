@@ -9,6 +9,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -108,14 +109,15 @@ func (c controller) observeDeletion(ctx context.Context, observed *state, cluste
 	}
 
 	blockers := volumes.Blockers()
-	hint := "delete them"
+	remedy := kit.DeleteThem
 	if namespaces > 0 {
-		blockers = append(blockers, fmt.Sprintf("%d NVMe namespaces of group %s", namespaces, groupOf(observed.gw).Name))
+		// The images of the namespaces stay in their pools.
+		blockers = append(blockers, kit.Blocker{Kind: fmt.Sprintf("%d NVMe namespaces of group %s", namespaces, groupOf(observed.gw).Name), Empty: true})
 	}
 	if len(volumes) == 0 {
-		hint += ", or set the annotation " + names.ForceDeletionAnnotation + "=true to cut off their initiators"
+		remedy = advice.Do("delete them, or set the annotation " + names.ForceDeletionAnnotation + "=true to cut off their initiators")
 	}
-	observed.inUse = blockers.Wait(hint)
+	observed.inUse = blockers.Wait(remedy)
 	observed.remove = observed.inUse == nil
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -319,7 +320,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 		result.Wait = awaitFirstBoot(observed)
 	}
 	if len(problems) > 0 {
-		result.Await(&kit.Wait{Reason: "OSDProblem", Message: kit.FewOf(problems, "; "), Blocked: true, For: time.Minute})
+		result.Await(&kit.Wait{Reason: "OSDProblem", Message: kit.FewOf(problems, "; "), Severity: cephv1.Blocked, For: time.Minute})
 	}
 
 	// All Deployments, new ones included, are written by the rollout.
@@ -333,9 +334,10 @@ func (s *DaemonObserved) awaitLeftoverPod(namespace string, id int) *kit.Wait {
 	osd := ceph.OSDName(id)
 	pod := s.LeftoverPods[id]
 	return &kit.Wait{
-		Reason: "OldPodExists", Object: osd, For: 2 * time.Second,
+		Reason: "OldPodExists", Subject: osd, For: 2 * time.Second,
 		Message: fmt.Sprintf("%s is not started: its pod %s on node %s still exists, and an OSD must not run twice", osd, pod, s.leftoverPodNodes[id]),
-		Hint:    fmt.Sprintf("start the pod's node; only if that is switched off for good, run kubectl -n %s delete pod %s --force", namespace, pod),
+		Remedy: advice.Do("start the pod's node").
+			Then("only if that is switched off for good, delete the pod").Kubectl(namespace, "delete pod %s --force", pod),
 	}
 }
 
@@ -347,7 +349,7 @@ func awaitFirstBoot(observed DaemonObserved) *kit.Wait {
 		return nil
 	}
 
-	wait := &kit.Wait{Reason: "OSDsNotUp", Message: "waiting for " + osdNames(neverUp) + " to come up", Object: osdNames(neverUp), For: 2 * time.Second}
+	wait := &kit.Wait{Reason: "OSDsNotUp", Message: "waiting for " + osdNames(neverUp) + " to come up", Subject: ceph.OSDName(neverUp[0]), For: 2 * time.Second}
 	for _, id := range neverUp {
 		if why := observed.whyNotReconciled(id); why != "" {
 			wait.Message += "; " + why

@@ -65,7 +65,7 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 	if len(p.Apply) != 1 || p.Apply[0].GetName() != spec.Name(2) {
 		t.Errorf("applied %v, want only the Deployment of osd.2", p.Apply)
 	}
-	if p.Wait == nil || p.Wait.Object != "osd.1" || !strings.Contains(p.Wait.Message, "stuck on node lost") {
+	if p.Wait == nil || p.Wait.Subject != "osd.1" || !strings.Contains(p.Wait.Message, "stuck on node lost") {
 		t.Errorf("wait = %+v, want one for osd.1 that names pod stuck on node lost", p.Wait)
 	}
 }

@@ -12,14 +12,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
-	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
 // With spec.cleanupPolicy.wipeDevicesFromOtherClusters, disks that hold an OSD of another Ceph cluster are wiped and reused.
@@ -48,24 +46,21 @@ func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephC
 	observed.WipeableFSIDs, err = goneClusters(ctx, c.Live, reported)
 	if err != nil {
 		// The setting may have been left in a Git repository from an earlier installation. It does not prove that the user wants
-		// to lose this data, so the hint first says how to keep it.
+		// to lose this data, so the remedy first says how to keep it.
 		fsids := slices.Sorted(maps.Keys(reported))
-		var hint advice.Text
+		remedy := reports.KeepOtherCluster(cl, "")
 		if len(fsids) == 1 {
-			hint = reports.KeepOtherCluster(cl, fsids[0])
-		} else {
-			hint = reports.KeepOtherCluster(cl, "")
+			remedy = reports.KeepOtherCluster(cl, fsids[0])
 		}
-
 		if apierrors.IsForbidden(err) {
-			hint += "; only to DESTROY that data instead, set rbacClusterWide in the chart rook-ceph until the disks are wiped, " +
-				"which lets the operator read every Secret"
+			remedy = remedy.Then("only to DESTROY that data instead, set rbacClusterWide in the chart rook-ceph until the disks are wiped, " +
+				"which lets the operator read every Secret")
 		}
 
-		message := cephv1.WithHint("no disk of cluster "+kit.Few(fsids)+" is wiped: "+err.Error(), string(hint))
-		observed.Resolved.Problems = append(observed.Resolved.Problems, selection.Problem{
-			Field: "spec.cleanupPolicy.wipeDevicesFromOtherClusters", Message: message,
-		})
+		observed.WipeProblem = &cephv1.Problem{
+			Message: "spec.cleanupPolicy.wipeDevicesFromOtherClusters: no disk of cluster " + kit.Few(fsids) + " is wiped: " + err.Error(),
+			Remedy:  remedy,
+		}
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -172,32 +172,27 @@ func (s *DaemonObserved) findSplitNodes(locator locator) []splitNode {
 // mismatchCondition returns the condition CRUSHHostMismatch, which exists while a node has OSDs in several CRUSH hosts or a move
 // waits for free space.
 func mismatchCondition(observed DaemonObserved) kit.Condition {
-	condition := kit.Condition{Type: names.ConditionCRUSHHostMismatch}
-	var parts []string
-	var remedy string
+	var problems []cephv1.Problem
 	for _, node := range observed.SplitNodes {
-		condition.Reason = "RedundancyLowerThanReported"
-		parts = append(parts, node.String())
-		remedy = cmp.Or(remedy, node.remedy(observed))
-	}
-	message := kit.FewOf(parts, "; ")
+		problem := cephv1.Problem{Reason: "RedundancyLowerThanReported", Message: node.String()}
 
-	// The operator carries out a held move by itself once there is room, so the remedy is then to make room.
+		// The operator carries out a held move by itself once there is room, so the remedy is then to make room.
+		if observed.MovesHeld == "" {
+			problem.Remedy = node.remedy(observed)
+		}
+		problems = append(problems, problem)
+	}
+
 	if observed.MovesHeld != "" {
 		first := observed.Moves[0]
-		condition.Reason = cmp.Or(condition.Reason, "MoveHeld")
-		held := fmt.Sprintf("%s stays in CRUSH host %s instead of joining %s, because %s",
-			ceph.OSDName(first.id), hostOf(first.from), hostOf(first.to), observed.MovesHeld)
-		message = strings.TrimPrefix(message+"; "+held, "; ")
-		remedy = "add a disk to the node that has lost one, delete data, or put the disk back"
+		problems = append(problems, cephv1.Problem{
+			Reason: "MoveHeld", Subject: ceph.OSDName(first.id),
+			Message: fmt.Sprintf("%s stays in CRUSH host %s instead of joining %s, because %s",
+				ceph.OSDName(first.id), hostOf(first.from), hostOf(first.to), observed.MovesHeld),
+			Remedy: advice.Do("add a disk to the node that has lost one, delete data, or put the disk back"),
+		})
 	}
-
-	if condition.Reason != "" {
-		condition.Status = metav1.ConditionTrue
-		condition.Message = message
-		condition.Hint = remedy
-	}
-	return condition
+	return kit.Reporting(names.ConditionCRUSHHostMismatch, problems...)
 }
 
 // String describes the problem.
@@ -211,13 +206,20 @@ func (n splitNode) String() string {
 }
 
 // remedy returns the command that brings the stray OSD into the node's own CRUSH host.
-func (n splitNode) remedy(observed DaemonObserved) string {
+func (n splitNode) remedy(observed DaemonObserved) advice.Remedy {
 	namespace := observed.Cluster.Namespace
+	move := advice.Do("move osd.%d into CRUSH host %s", n.stray, n.own["host"])
 
 	// If the Deployment names the right host already, the OSD was moved by hand or osd_crush_update_on_start is off.
 	// Only a command to Ceph helps then.
 	if hostOf(spec.LocationOf(observed.OSDs[n.stray].Workload.Deployment)) == n.own["host"] {
-		return fmt.Sprintf("run kubectl castellan -n %s ceph osd crush move %s host=%s", namespace, ceph.OSDName(n.stray), n.own["host"])
+		return move.Plugin(namespace, "ceph osd crush move osd.%d host=%s", n.stray, n.own["host"])
 	}
-	return fmt.Sprintf("run kubectl -n %s annotate --overwrite deployment %s %s='%s'", namespace, spec.Name(n.stray), names.CrushLocationAnnotation, n.own)
+
+	var location []advice.Text
+	for level := range strings.FieldsSeq(n.own.String()) {
+		kind, bucket, _ := strings.Cut(level, "=")
+		location = append(location, advice.Format("%s=%s", kind, bucket))
+	}
+	return move.Kubectl(namespace, "annotate --overwrite deployment %s %s='%s'", spec.Name(n.stray), names.CrushLocationAnnotation, advice.List(location, " "))
 }

@@ -147,7 +147,7 @@ func addRollout(observed DaemonObserved, result *kit.Plan) {
 	}
 
 	if rolloutPlan.Wait != nil && result.Wait != nil {
-		rolloutPlan.Wait.Also = result.Wait.String()
+		rolloutPlan.Wait.Others = append(rolloutPlan.Wait.Others, result.Wait.Problems()...)
 		rolloutPlan.Wait.For = min(rolloutPlan.Wait.For, result.Wait.For)
 	}
 	result.Wait = cmp.Or(rolloutPlan.Wait, result.Wait)

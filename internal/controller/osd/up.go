@@ -1,13 +1,12 @@
 package osd
 
 import (
-	"cmp"
 	"fmt"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -16,25 +15,22 @@ import (
 // upCondition returns the OSDsUp condition, which exists while an OSD is down, stopped, destroyed
 // or purged outside a replacement.
 func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition {
-	condition := kit.Condition{Type: names.ConditionOSDsUp}
-	var parts []string
-	add := func(reason, problem, hint string) {
-		condition.Status = metav1.ConditionFalse
-		condition.Reason = cmp.Or(condition.Reason, reason)
-		parts = append(parts, cephv1.WithHint(problem, hint))
+	var problems []cephv1.Problem
+	add := func(reason string, id int, message string, remedy advice.Remedy) {
+		problems = append(problems, cephv1.Problem{Reason: reason, Subject: ceph.OSDName(id), Message: message, Remedy: remedy})
 	}
 
-	if _, down := osdsNotUp(observed); len(down) > 0 {
-		hint := fmt.Sprintf("run kubectl castellan why osd.%d if this lasts", down[0])
+	_, down := osdsNotUp(observed)
+	for _, id := range down {
+		var remedy advice.Remedy
 		if hours := cl.Spec.Storage.FlappingRestartIntervalHours; hours > 0 {
-			hint += fmt.Sprintf("; spec.storage.flappingRestartIntervalHours keeps a flapping OSD down for %d hours, or until its pod is deleted", hours)
+			remedy = advice.Do("spec.storage.flappingRestartIntervalHours keeps a flapping OSD down for %d hours, or until its pod is deleted", hours)
 		}
-		add("OSDDown", osdNames(down)+" went down", hint)
+		add("OSDDown", id, ceph.OSDName(id)+" went down", remedy)
 	}
 
 	// An OSD that was destroyed or purged by mistake still has its data on its disk.
-	const keepDisk = "keep its disk as it is until all PGs are active+clean, because it may have the only copy of some; then "
-	kubectl := "kubectl -n " + observed.Cluster.Namespace
+	keepDisk := advice.Do("keep its disk as it is until all PGs are active+clean, because it may have the only copy of some")
 	for _, id := range observed.OSDs.IDs() {
 		inCeph := observed.OSDs[id].Ceph
 		workload := observed.OSDs[id].Workload
@@ -43,18 +39,17 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 		}
 
 		name := ceph.OSDName(id)
-		deleteDeployment := kubectl + " delete deployment " + spec.Name(id)
+		deleteDeployment := advice.Do("then delete its Deployment").Kubectl(cl.Namespace, "delete deployment %s", spec.Name(id))
 		switch {
 		case inCeph.Destroyed:
-			add("OSDDestroyed", name+" was destroyed outside a replacement", keepDisk+fmt.Sprintf("wipe or swap the disk, and run "+
-				"`kubectl castellan -n %s ceph osd purge %d --yes-i-really-mean-it`, `%s` and `%s annotate --overwrite cephcluster %s %s=$(date +%%s)`",
-				observed.Cluster.Namespace, id, deleteDeployment, kubectl, observed.Cluster.Name, names.RescanAnnotation))
+			add("OSDDestroyed", id, name+" was destroyed outside a replacement", keepDisk.Then("then wipe or swap the disk, and purge the OSD").
+				Plugin(cl.Namespace, "ceph osd purge %d --yes-i-really-mean-it", id).And(deleteDeployment).And(scan.Rescan(cl)))
 		case !inCeph.Exists && workload.Exists():
-			add("OSDPurged", name+" no longer exists in Ceph", keepDisk+"run `"+deleteDeployment+"`")
+			add("OSDPurged", id, name+" no longer exists in Ceph", keepDisk.And(deleteDeployment))
 		case workload.Stopped:
-			add("OSDStopped", name+" is scaled to 0", "start it with `"+kubectl+" scale deployment "+spec.Name(id)+" --replicas=1`")
+			add("OSDStopped", id, name+" is scaled to 0", advice.Do("start it").Kubectl(cl.Namespace, "scale deployment %s --replicas=1", spec.Name(id)))
 		case !workload.Exists() && inCeph.Booted && observed.Desired[id] == nil:
-			add("OSDDown", name+" is down and no node reports its disk", "attach the disk, or see "+names.DocsURL+"operations/troubleshooting.md#an-osd-is-down")
+			add("OSDDown", id, name+" is down and no node reports its disk", advice.Do("attach the disk").Guide("operations/troubleshooting.md#an-osd-is-down"))
 		}
 	}
 
@@ -64,11 +59,9 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 		goneFromCeph := observed.MapRead && observed.OSDs[member.ID].Ceph.UUID != member.UUID
 		if preparedForCluster && member.Deployment == nil && goneFromCeph {
 			problem := fmt.Sprintf("PVC %s holds an osd.%d that Ceph no longer has", member.Volumes.Data, member.ID)
-			add("OSDPurged", problem, keepDisk+"delete the OSD's PVCs to get a new OSD")
+			add("OSDPurged", member.ID, problem, keepDisk.Then("then delete the OSD's PVCs to get a new OSD"))
 		}
 	}
 
-	condition.Message = kit.FewOf(parts, "; ")
-	condition.Hint = cephv1.HintOf(condition.Message)
-	return condition
+	return kit.Reporting(names.ConditionOSDsUp, problems...)
 }

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -94,7 +92,7 @@ type replica struct {
 }
 
 // sites returns how messages name the site of the primary image and the site of its copy.
-func (r replica) sites() (primary, secondary string) {
+func (r replica) sites() (primary, secondary advice.Text) {
 	if r.primaryHere {
 		return thisSite, thePeer
 	}
@@ -239,8 +237,9 @@ func (r replica) copy(now time.Time) copies.Copy {
 // problem returns why an image is not protected, or nil.
 func (s state) problem(image replica) *copies.Problem {
 	primary, secondary := image.sites()
-	checkDaemon := "check the link, and the log of Deployment " + app + "-a at " + secondary
-	takeSnapshot := "at " + primary + ", run kubectl castellan rbd mirror image snapshot " + string(advice.Name(s.locationAt(primary).String())) + "/IMAGE"
+	checkDaemon := advice.Do("check the link, and the log of Deployment "+app+"-a at %s", secondary)
+	takeSnapshot := advice.Do("at %s, take a snapshot of each, beginning with", primary).
+		Plugin(s.Pool.Namespace, "rbd mirror image snapshot %s/%s", s.locationAt(primary), image.name)
 	problem := &copies.Problem{Name: image.name, Reason: image.copy(s.Now).Judge(s.Now)}
 
 	// Each message is followed by the names of the images that have the problem, so some end in "for" or "of". The first two
@@ -248,14 +247,14 @@ func (s state) problem(image replica) *copies.Problem {
 	switch {
 	case image.missing:
 		problem.Reason = copies.ReasonNeverCopied
-		problem.Message = secondary + " has no copy of"
-		problem.Hint = "a new image or a resync gets one within a minute; otherwise " + checkDaemon
+		problem.Message = string(secondary) + " has no copy of"
+		problem.Remedy = advice.Do("a new image or a resync gets one within a minute").Otherwise(checkDaemon)
 
 	case image.state != images.Replaying && image.state != images.Syncing:
 		problem.Reason = ReasonImages
 		problem.Message = "not being copied"
-		problem.Hint = "run kubectl castellan dr health at the peer, which needs a Ready CephRBDMirror; " +
-			"Ceph's own reason is in kubectl castellan rbd mirror pool status --verbose " + string(advice.Name(s.At.String()))
+		problem.Remedy = advice.Do("check the peer, which needs a Ready CephRBDMirror, with dr health there").
+			Then("ask for Ceph's own reason").Plugin(s.Pool.Namespace, "rbd mirror pool status --verbose %s", s.At)
 
 	case problem.Reason == copies.ReasonCurrent:
 		return nil
@@ -263,43 +262,44 @@ func (s state) problem(image replica) *copies.Problem {
 	case problem.Reason == copies.ReasonNoSchedule && !image.primaryHere && !s.mirroredBack():
 		problem.Reason = copies.ReasonNotChecked
 		problem.Message = "cannot read the peer's snapshot schedule of"
-		problem.Hint = "see the condition " + names.ConditionMirroringReady
+		problem.Remedy = advice.Do("fix what the condition " + names.ConditionMirroringReady + " reports")
 
 	case problem.Reason == copies.ReasonNoSchedule:
-		problem.Message = "later writes are never copied, because " + primary + " has no snapshot schedule for"
-		problem.Hint = "set spec.mirroring.snapshotSchedules at both sites"
+		problem.Message = "later writes are never copied, because " + string(primary) + " has no snapshot schedule for"
+		problem.Remedy = advice.Do("set spec.mirroring.snapshotSchedules at both sites")
 
 	case problem.Reason == copies.ReasonInitialSync:
-		problem.Message = "not protected until the first copy at " + secondary + " is complete"
+		problem.Message = "not protected until the first copy at " + string(secondary) + " is complete"
 		problem.Name += fmt.Sprintf(" (%d%%)", image.Percent)
 
 	case problem.Reason == copies.ReasonNeverCopied && image.Activity == "syncing":
-		problem.Message = "the first copy at " + secondary + " is not advancing"
-		problem.Hint = checkDaemon
+		problem.Message = "the first copy at " + string(secondary) + " is not advancing"
+		problem.Remedy = checkDaemon
 
 	case problem.Reason == copies.ReasonNeverCopied:
 		// A peer copies only the snapshots that were taken after it was paired.
-		problem.Message = secondary + " has never had a complete copy of"
-		problem.Hint = takeSnapshot
+		problem.Message = string(secondary) + " has never had a complete copy of"
+		problem.Remedy = takeSnapshot
 
 		// In the remaining cases the copy is behind.
 	case !image.bySnapshots:
-		problem.Message = "the copy at " + secondary + " does not keep up with the journal of"
-		problem.Hint = checkDaemon
+		problem.Message = "the copy at " + string(secondary) + " does not keep up with the journal of"
+		problem.Remedy = checkDaemon
 
 	default:
-		problem.Message = "the copy at " + secondary + " is older than its schedule promises"
+		problem.Message = "the copy at " + string(secondary) + " is older than its schedule promises"
 		problem.Name += " (of " + time.Unix(image.Copied, 0).UTC().Format(time.RFC3339) + ")"
-		problem.Hint = checkDaemon
+		problem.Remedy = checkDaemon
 		if image.Newest == image.Copied { // everything is copied, so the schedule takes no snapshots
-			problem.Hint = takeSnapshot + "; if that arrives, restart the schedules there with kubectl castellan ceph mgr fail; if not, " + checkDaemon
+			problem.Message += ", and has the newest known snapshot of"
+			problem.Remedy = takeSnapshot.Then("if that arrives, restart the schedules there").Plugin(s.Pool.Namespace, "ceph mgr fail").Otherwise(checkDaemon)
 		}
 	}
 	return problem
 }
 
 // locationAt returns the pool and RADOS namespace as one of the two sites names them.
-func (s state) locationAt(site string) images.Location {
+func (s state) locationAt(site advice.Text) images.Location {
 	if site == thisSite {
 		return s.At
 	}
@@ -350,50 +350,55 @@ func summarize(replicas []replica) (status cephv1.MirroringStatusSpec, worst hea
 	return status, worst
 }
 
-// daemonHealth returns the health of this site's daemons, and a problem with its remedy unless that is healthOK.
-func (s state) daemonHealth() (worst health, problem, hint string) {
+// daemonHealth returns the health of this site's daemons, and the problem unless that is healthOK.
+func (s state) daemonHealth() (worst health, problem cephv1.Problem) {
+	report := func(severity cephv1.Severity, message string, remedy advice.Remedy) cephv1.Problem {
+		return cephv1.Problem{Reason: ReasonDaemons, Severity: severity, Message: message, Remedy: remedy}
+	}
+
 	onlySends := s.Local.PoolMirroring.Source() == nil && len(s.Local.PoolMirroring.Peers) > 0
 	if onlySends {
-		return healthOK, "", "" // such a site needs no daemon
+		return healthOK, problem // such a site needs no daemon
 	}
 	if s.Services == nil {
-		return healthUnknown, "the mgr does not report on the rbd-mirror daemons", "if this lasts, run kubectl castellan ceph mgr fail"
+		restartMgr := advice.Do("restart the mgr").Plugin(s.Pool.Namespace, "ceph mgr fail")
+		return healthUnknown, report(cephv1.Waiting, "the mgr does not report on the rbd-mirror daemons", restartMgr)
 	}
 	service, served := s.Services[s.Local.PoolID]
 	if !served {
-		return healthError, "no rbd-mirror daemon serves pool " + s.At.Pool, "create a CephRBDMirror, or wait a minute for a new one"
+		create := advice.Do("create a CephRBDMirror, or wait a minute for a new one")
+		return healthError, report(cephv1.Blocked, "no rbd-mirror daemon serves pool "+s.At.Pool, create)
 	}
 
-	const readLog = "read the log of Deployment " + app + "-a"
+	readLog := advice.Do("read the log of Deployment " + app + "-a")
 	healthOfLevel := map[string]health{"warning": healthWarning, "error": healthError}
 	for _, callout := range service.Callouts {
 		if reported := healthOfLevel[callout.Level]; reported > worst {
 			worst = reported
-			problem = "rbd-mirror reports: " + clip(callout.Text)
-			hint = "if the peer has a new key or new mons, " + pairHint + "; otherwise " + readLog
+			pairAgain := advice.Do("if the peer has a new key or new mons, " + pairPool).Guide(pairGuide)
+			problem = report(cephv1.Blocked, "rbd-mirror reports: "+clip(callout.Text), pairAgain.Otherwise(readLog))
 		}
 	}
 	if worst == healthOK && !service.Leader {
-		return healthWarning, "the rbd-mirror daemons have not elected a leader for pool " + s.At.Pool, "if this lasts, " + readLog
+		return healthWarning, report(cephv1.Waiting, "the rbd-mirror daemons have not elected a leader for pool "+s.At.Pool, readLog)
 	}
-	return worst, problem, hint
+	return worst, problem
 }
 
-// splitBrainHint is the same at both sites, because only the user knows which of them has the data to keep.
-const splitBrainHint = "a resync here erases this site's copy and keeps the peer's, so if the application has last run here, " +
-	"change nothing here and resync at the peer; first save the copy to be erased with rbd export: docs/guides/disaster-recovery.md#fail-back"
+// splitBrainRemedy is the same at both sites, because only the user knows which of them has the data to keep.
+var splitBrainRemedy = advice.Do("first export the copy that is to be erased").Guide("guides/disaster-recovery.md#fail-back").
+	Then("a resync here erases this site's copy and keeps the peer's, so if the application has last run here, change nothing here and resync at the peer")
 
 // health returns status.mirroringStatus and the condition MirroringHealthy. last is the status that the object has now.
 func (s state) health(last cephv1.MirroringStatusSpec) (cephv1.MirroringStatusSpec, kit.Condition) {
 	replicas := s.replicas()
 	status, ofImages := summarize(replicas)
-	ofDaemons, daemonProblem, daemonHint := s.daemonHealth()
+	ofDaemons, daemonProblem := s.daemonHealth()
 	status.Summary.DaemonHealth = ofDaemons.String()
 	status.Summary.Health = max(ofImages, ofDaemons).String()
 
-	condition := kit.Condition{Type: names.ConditionMirroringHealthy}
 	if len(s.Local.PoolMirroring.Peers) == 0 {
-		return status, condition // a condition whose Status is empty is removed
+		return status, kit.Condition{Type: names.ConditionMirroringHealthy} // a condition whose Status is empty is removed
 	}
 
 	// A daemon that loses its peer may drop the time of the last copy from its reports, just when the user needs it to decide
@@ -407,25 +412,29 @@ func (s state) health(last cephv1.MirroringStatusSpec) (cephv1.MirroringStatusSp
 		status.OldestImage = last.OldestImage
 	}
 
-	condition.Status = metav1.ConditionFalse
 	switch {
 	case len(status.SplitBrain) > 0:
-		condition.Reason = ReasonSplitBrain
-		condition.Message = "this site and the peer have different data in " + kit.Few(status.SplitBrain)
-		condition.Hint = splitBrainHint
-		return status, condition
+		return status, kit.Reporting(names.ConditionMirroringHealthy, cephv1.Problem{
+			Reason: ReasonSplitBrain, Severity: cephv1.Blocked, Remedy: splitBrainRemedy,
+			Message: "this site and the peer have different data in " + kit.Few(status.SplitBrain),
+		})
 	case ofDaemons != healthOK:
-		condition.Reason = ReasonDaemons
-		condition.Message = daemonProblem
-		condition.Hint = daemonHint
-		return status, condition
+		return status, kit.Reporting(names.ConditionMirroringHealthy, daemonProblem)
 	}
 
+	// A remedy may name its image. Images with the same fault share that of the first, so that they form one problem.
 	var problems []copies.Problem
+	remedies := map[string]advice.Remedy{}
 	for _, image := range replicas {
-		if problem := s.problem(image); problem != nil {
-			problems = append(problems, *problem)
+		problem := s.problem(image)
+		if problem == nil {
+			continue
 		}
+		if first, isRepeated := remedies[problem.Message]; isRepeated {
+			problem.Remedy = first
+		}
+		remedies[problem.Message] = problem.Remedy
+		problems = append(problems, *problem)
 	}
 	return status, copies.Condition(problems, fmt.Sprintf("%d images are mirrored", len(replicas)))
 }

@@ -29,6 +29,7 @@ func pairedSites(now time.Time, primaryHere bool, copyReport string) state {
 
 	s := state{Now: now, Services: map[int]rbd.PoolService{0: {Leader: true}}, ImageNames: map[string]string{"here": "vol"},
 		At:        poolP,
+		Pool:      &cephv1.CephBlockPool{Namespace: "rook-ceph"},
 		Schedules: every("5m", rbd.Level{WholePool: true})}
 	s.Local.PoolMirroring.Peers = []images.Peer{{Direction: images.BothWays, MirrorUUID: "peer"}}
 	s.Local.Mirroring = site("here", local, remote)
@@ -183,8 +184,8 @@ func TestCopiesAreJudgedByAge(t *testing.T) {
 			}
 
 			status, got := s.health(cephv1.MirroringStatusSpec{LastSyncedSnapshot: "earlier"})
-			if got.Reason != c.reason || !strings.Contains(got.Text(), c.message) {
-				t.Errorf("MirroringHealthy is %s: %s; want %s with %q", got.Reason, got.Text(), c.reason, c.message)
+			if got.Reason != c.reason || !strings.Contains(got.Message, c.message) {
+				t.Errorf("MirroringHealthy is %s: %s; want %s with %q", got.Reason, got.Message, c.reason, c.message)
 			}
 			if c.unsynced && (status.UnsyncedImages != 1 || status.LastSyncedSnapshot != "") {
 				t.Errorf("%d images are unsynced and the recovery point is %q, want 1 and none", status.UnsyncedImages, status.LastSyncedSnapshot)

@@ -14,6 +14,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
@@ -224,11 +225,17 @@ func (o observer) readMirroredNamespaces(ctx context.Context, pool target) ([]st
 
 // peerWait returns a blocking wait for a problem with the peer. It polls quickly, since neither the user's Secrets nor the
 // peer can be watched.
-func peerWait(reason, hint, format string, args ...any) *kit.Wait {
-	return &kit.Wait{Reason: reason, Message: peersField + ": " + fmt.Sprintf(format, args...), Hint: hint, Blocked: true, For: 5 * time.Second}
+func peerWait(reason string, remedy advice.Remedy, format string, args ...any) *kit.Wait {
+	return &kit.Wait{Reason: reason, Message: peersField + ": " + fmt.Sprintf(format, args...), Remedy: remedy, Severity: cephv1.Blocked, For: 5 * time.Second}
 }
 
-const pairHint = "run `kubectl castellan dr peer POOL --peer-context OTHER`"
+// The command that pairs two pools needs the peer's context, which only the user knows.
+const (
+	pairPool  = "pair the pool with the plugin's command dr peer"
+	pairGuide = "guides/disaster-recovery.md#pair-the-clusters"
+)
+
+var pairRemedy = advice.Do(pairPool).Guide(pairGuide)
 
 // observePeerSecret sets SecretToken and Direction from a mirrored pool's peer Secret, or PeerProblem if that is unusable.
 func (o observer) observePeerSecret(ctx context.Context, observed *state) error {
@@ -248,7 +255,7 @@ func (o observer) observePeerSecret(ctx context.Context, observed *state) error 
 		return err
 	}
 	if secret == nil {
-		observed.PeerProblem = peerWait(ReasonSecretNotFound, pairHint, "Secret %s does not exist", names[0])
+		observed.PeerProblem = peerWait(ReasonSecretNotFound, pairRemedy, "Secret %s does not exist", names[0])
 		return nil
 	}
 
@@ -256,11 +263,11 @@ func (o observer) observePeerSecret(ctx context.Context, observed *state) error 
 	token, err := rbd.ParseToken(secret.Data["token"])
 	switch {
 	case err != nil:
-		observed.PeerProblem = peerWait(ReasonToken, pairHint, "key token of Secret %s: %v", secret.Name, err)
+		observed.PeerProblem = peerWait(ReasonToken, pairRemedy, "key token of Secret %s: %v", secret.Name, err)
 	case token.FSID == observed.Local.Site.FSID:
-		observed.PeerProblem = peerWait(ReasonToken, "use the token of the other cluster", "Secret %s holds this cluster's own token", secret.Name)
+		observed.PeerProblem = peerWait(ReasonToken, advice.Do("use the token of the other cluster"), "Secret %s holds this cluster's own token", secret.Name)
 	case observed.Direction != images.BothWays && observed.Direction != images.ReceiveOnly:
-		observed.PeerProblem = peerWait(ReasonToken, "", "key direction of Secret %s must be rx-tx or rx-only", secret.Name)
+		observed.PeerProblem = peerWait(ReasonToken, nil, "key direction of Secret %s must be rx-tx or rx-only", secret.Name)
 	default:
 		observed.SecretToken = token
 	}
@@ -345,10 +352,10 @@ func (o observer) readRemote(ctx context.Context, local target, token rbd.Token)
 	}
 
 	if token.FSID != "" && token.FSID != site.FSID {
-		return remote, reader, peerWait(ReasonToken, pairHint, "the token's mons belong to another cluster, %s", site.FSID)
+		return remote, reader, peerWait(ReasonToken, pairRemedy, "the token's mons belong to another cluster, %s", site.FSID)
 	}
 	if remote.PoolID == 0 {
-		return remote, reader, peerWait(ReasonPeerPool, "both pools must have the same name", "peer %s has no pool %s", site.Name, local.At.Pool)
+		return remote, reader, peerWait(ReasonPeerPool, advice.Do("both pools must have the same name"), "peer %s has no pool %s", site.Name, local.At.Pool)
 	}
 	return remote, images.New(ceph.ObjectsOf(commander)), nil
 }
@@ -364,8 +371,8 @@ const (
 // peerFailure explains why a step of reading a peer has failed. It omits the text of a timeout, which varies and
 // would rewrite the status of every pool.
 func peerFailure(err error, failed peerStep, monHost, pool string) *kit.Wait {
-	wait := func(hint, format string, args ...any) *kit.Wait {
-		w := peerWait(ReasonPeerUnreachable, hint, format, args...)
+	wait := func(remedy advice.Remedy, format string, args ...any) *kit.Wait {
+		w := peerWait(ReasonPeerUnreachable, remedy, format, args...)
 		w.For = peerRetry
 		return w
 	}
@@ -374,16 +381,16 @@ func peerFailure(err error, failed peerStep, monHost, pool string) *kit.Wait {
 	unreachable, isUnreachable := errors.AsType[*ceph.UnreachableError](err)
 	switch {
 	case isUnreachable && errors.Is(unreachable.Err, conn.ErrKeyRejected):
-		return wait(pairHint, "%s reject the token's key", mons)
+		return wait(pairRemedy, "%s reject the token's key", mons)
 	case isUnreachable && failed == connectToMons:
-		return wait("check their quorum, and the route from the operator's pod", "%s do not answer", mons)
+		return wait(advice.Do("check their quorum, and the route from the operator's pod"), "%s do not answer", mons)
 	case isUnreachable:
-		return wait("check the peer's health, and the route from the operator's pod to its OSDs",
+		return wait(advice.Do("check the peer's health, and the route from the operator's pod to its OSDs"),
 			"the peer's OSDs do not answer for pool %s, though its mons at %.200s do", pool, monHost)
 	case failed == connectToMons:
-		return wait(pairHint, "cannot use %s: %.200s", mons, err.Error())
+		return wait(pairRemedy, "cannot use %s: %.200s", mons, err.Error())
 	default:
-		return wait("check the peer's health", "cannot read pool %s from the peer's OSDs: %.200s", pool, err.Error())
+		return wait(advice.Do("check the peer's health"), "cannot read pool %s from the peer's OSDs: %.200s", pool, err.Error())
 	}
 }
 

@@ -134,7 +134,7 @@ func (s state) orphansBlocker() *kit.Wait {
 	}
 	return child.Blocked(ReasonOrphans,
 		"spec.mirroring: rbd-mirror would delete what may be the last copies of images, because the other site lacks them: "+kit.Few(s.Orphans),
-		"keep them with `rbd mirror image promote --force` at the site that has them")
+		advice.Do("keep them by promoting each with --force at the site that has them").Guide("guides/disaster-recovery.md#after-a-disaster"))
 }
 
 // mirroredImagesBlocker blocks a change of field that would stop the mirroring of images. It returns nil if there are none.
@@ -149,8 +149,9 @@ func (s state) mirroredImagesBlocker(field string) *kit.Wait {
 	}
 
 	return child.Blocked(ReasonInUse, fmt.Sprintf("%s: cannot stop mirroring %s, which has mirrored images: %s", field, s.At, kit.Few(names)),
-		"restore the value to keep the images at both sites; to keep them at one, make them primary there and disable their mirroring there, "+
-			"which deletes the other site's copies: docs/guides/disaster-recovery.md#retire-a-site")
+		advice.Do("restore the value to keep the images at both sites").
+			Then("to keep them at one, make them primary there and disable their mirroring there, which deletes the other site's copies").
+			Guide("guides/disaster-recovery.md#retire-a-site"))
 }
 
 // planMode plans the next step to the desired mode and remote namespace. wasPaired means that a peer may hold copies.
@@ -170,7 +171,6 @@ func (s state) planMode(wasPaired bool) (plan kit.Plan) {
 		plan.Wait = &kit.Wait{
 			Reason:  ReasonNotReady,
 			Message: "CephBlockPool " + s.Pool.Name + " has not set up mirroring yet",
-			Hint:    "if this lasts, run kubectl castellan -n " + s.Pool.Namespace + " why cephblockpool/" + s.Pool.Name,
 			For:     5 * time.Second,
 		}
 	case s.startsMirroring() && s.PeerProblem != nil: // the peer may still be paired with a pool that was lost
@@ -178,8 +178,8 @@ func (s state) planMode(wasPaired bool) (plan kit.Plan) {
 	case s.startsMirroring() && wasPaired && s.Remote == nil: // mirroring was lost, and the peer cannot be searched for orphans
 		plan.Wait = child.Blocked(ReasonOrphans, "spec.mirroring: "+s.At.String()+" has lost its mirroring, and the peer, which cannot be read, "+
 			"may delete the last copies of its images if that resumes",
-			"keep them with `rbd mirror image promote --force` at the peer, then "+pairHint+
-				"; turning spec.mirroring off and on skips this check, and the peer then deletes the copies that are not promoted")
+			advice.Do("keep them by promoting each with --force at the peer").Guide("guides/disaster-recovery.md#after-a-disaster").And(pairRemedy).
+				Then("turning spec.mirroring off and on skips this check, and the peer then deletes the copies that are not promoted"))
 	case s.startsMirroring():
 		plan.Wait = s.orphansBlocker()
 	case s.Mode == images.ModeInitOnly: // this mode mirrors no images of the default namespace
@@ -272,18 +272,18 @@ func (s state) planPeer() (plan kit.Plan, site string) {
 	case s.PeerProblem != nil:
 		plan.Wait = s.PeerProblem
 	case s.Remote == nil && len(s.Local.PoolMirroring.Peers) == 0:
-		plan.Wait = peerWait(ReasonNoPeer, pairHint, "pool %s has no peer", s.At.Pool)
+		plan.Wait = peerWait(ReasonNoPeer, pairRemedy, "pool %s has no peer", s.At.Pool)
 	case s.Remote == nil:
 		return plan, site // one-way mirroring, for which only the peer has credentials
 	case s.Remote.PoolMirroring.Mode == images.ModeDisabled:
-		plan.Wait = peerWait(ReasonPeerDisabled, "set spec.mirroring.enabled there",
+		plan.Wait = peerWait(ReasonPeerDisabled, advice.Do("set spec.mirroring.enabled there"),
 			"mirroring of pool %s is not enabled at peer %s", s.At.Pool, s.Remote.Site.Name)
 	case len(s.Orphans) > 0:
 		plan.Wait = s.orphansBlocker()
 	case sourceIsAnotherPeer && sourceCameFromSpec: // the Secret has a new peer; the old one goes first, as Ceph supports only one
 		plan.Do = []kit.Action{kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
 	case sourceIsAnotherPeer: // a peer that was added by hand is never removed
-		plan.Wait = peerWait(ReasonPeerConflict, s.removalHint(source), "pool %s already has the peer %s, which did not come from this field",
+		plan.Wait = peerWait(ReasonPeerConflict, s.removalRemedy(source), "pool %s already has the peer %s, which did not come from this field",
 			s.At.Pool, source.SiteName)
 	default:
 		plan.Do = s.peerChanges()
@@ -298,7 +298,7 @@ func (s state) planPeer() (plan kit.Plan, site string) {
 
 		// The message is replaced, because peerWait would attribute this problem to the field of the Secrets.
 		if s.Mode != images.ModeInitOnly && !s.mirroredBack() {
-			plan.Wait = peerWait(ReasonPeerDisabled, "check spec.mirroring there, and remoteNamespace on both sides", "")
+			plan.Wait = peerWait(ReasonPeerDisabled, advice.Do("check spec.mirroring there, and remoteNamespace on both sides"), "")
 			plan.Wait.Message = fmt.Sprintf("spec.mirroring: peer %s does not mirror its %s with %s",
 				s.Remote.Site.Name, images.Location{Pool: s.At.Pool, Namespace: s.RemoteNamespace}, s.At)
 		}
@@ -306,10 +306,10 @@ func (s state) planPeer() (plan kit.Plan, site string) {
 	return plan, site
 }
 
-// removalHint tells the user how to remove a peer that was added by hand.
-func (s state) removalHint(peer *images.Peer) string {
-	return "remove it with `rbd mirror pool peer remove " + s.At.Pool + " " + string(advice.NameOr(peer.UUID, "UUID")) +
-		"`; both sites keep their images, but no longer copy them"
+// removalRemedy tells the user how to remove a peer that was added by hand.
+func (s state) removalRemedy(peer *images.Peer) advice.Remedy {
+	return advice.Do("remove it; both sites keep their images, but no longer copy them").
+		Plugin(s.Pool.Namespace, "rbd mirror pool peer remove %s %s", s.At.Pool, peer.UUID)
 }
 
 // mirroredBack reports whether the counterpart at the peer is mirrored with this location.
@@ -402,7 +402,7 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 	}
 	if len(s.MirroredNamespaces) > 0 {
 		report.Await(child.Blocked(ReasonInUse, fmt.Sprintf("%s: pool %s has mirrored RADOS namespaces: %s", field, s.At, kit.Few(s.MirroredNamespaces)),
-			"remove their spec.mirroring first"))
+			advice.Do("remove their spec.mirroring first")))
 	}
 	if report.Wait != nil {
 		return report
@@ -413,7 +413,7 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 	hasManualPeer := source != nil && source.SiteName != s.Local.Record.Peer
 	if s.Level.WholePool && hasManualPeer {
 		report.Wait = child.Blocked(ReasonPeerConflict, fmt.Sprintf("%s: disabling would drop the peer %s, which did not come from %s",
-			field, source.SiteName, peersField), s.removalHint(source))
+			field, source.SiteName, peersField), s.removalRemedy(source))
 		return report
 	}
 

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
@@ -17,12 +18,11 @@ import (
 // volumes get no protection, but no protection ends. So a namespace's deleted volumes exceed the limit by at most what the
 // namespace had in use at one time, which its ResourceQuota bounds.
 
-const (
-	// minCapacity is the least size, 1Gi, that a volume counts as. This also limits the number of volumes.
-	minCapacity = 1 << 30
+// minCapacity is the least size, 1Gi, that a volume counts as. This also limits the number of volumes.
+const minCapacity = 1 << 30
 
-	limitHint = "raise " + names.KeepDeletedLimitAnnotation + " on the StorageClass, wait for an expiry, or run kubectl castellan volume purge STORED_AS"
-)
+var limitRemedy = advice.Do("raise " + names.KeepDeletedLimitAnnotation + " on the StorageClass, or wait for an expiry").
+	Then("to give up the data of a deleted PVC now, purge its volume").Guide("guides/undelete.md#remove-a-volume-early-or-keep-it-longer")
 
 // namespacesAtLimit returns the namespaces whose deleted volumes of a class have reached its limit.
 func namespacesAtLimit(ctx context.Context, cache client.Reader, class *storagev1.StorageClass) (sets.Set[string], error) {

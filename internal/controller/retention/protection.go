@@ -13,7 +13,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -256,11 +258,11 @@ func (s protection) unprotect(pvc *corev1.PersistentVolumeClaim) kit.Plan {
 			Reason:  "TemporaryCopy",
 			For:     s.temporaryFor,
 			Message: "this PVC cannot be undeleted during its first 24 hours, because it has a data source and a controller, like the copies of a backup tool",
-			Hint:    fmt.Sprintf("to protect it now: kubectl label pv %s %s=1d", s.volume.Name, names.RetentionLabel),
+			Remedy:  advice.Do("to protect it now").Command("kubectl label pv %s %s=1d", s.volume.Name, names.RetentionLabel),
 		}
 	}
 	if s.overLimit {
-		plan.Wait = &kit.Wait{Reason: reasonLimit, Blocked: true, For: time.Minute, Hint: limitHint, Message: fmt.Sprintf(
+		plan.Wait = &kit.Wait{Reason: reasonLimit, Severity: cephv1.Blocked, For: time.Minute, Remedy: limitRemedy, Message: fmt.Sprintf(
 			"this PVC cannot be undeleted, because the namespace's deleted volumes have reached the limit of StorageClass %s", s.volume.Spec.StorageClassName)}
 	}
 	return plan

@@ -7,10 +7,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -27,7 +28,7 @@ const (
 const reasonLimit = "RetentionLimitReached"
 
 // grant is the remedy for missing permissions.
-const grant = "set enableUndelete in the chart rook-ceph or apply undelete.yaml from the release's manifests"
+var grant = advice.Do("set enableUndelete in the chart rook-ceph or apply undelete.yaml from the release's manifests")
 
 // Report finds what keeps the other controllers from retaining volumes, for the status of every CephCluster.
 type Report struct {
@@ -117,30 +118,26 @@ func checkClass(class *storagev1.StorageClass) (problems []string) {
 
 // describe turns the problems into the two conditions. Of several failures, a missing permission is reported first.
 func (r Report) describe(found problems) []kit.Condition {
-	failing := kit.Condition{Type: names.ConditionVolumeRetentionFailing, Status: metav1.ConditionTrue, Reason: reasonPermission}
-	switch {
-	case !r.Permitted && len(found.retaining) > 0:
-		failing.Message = fmt.Sprintf("StorageClass %s has %s, but the operator may not change PersistentVolumes and PVCs, so new volumes are not protected, "+
+	var failing, limited []cephv1.Problem
+	if !r.Permitted && len(found.retaining) > 0 {
+		message := fmt.Sprintf("StorageClass %s has %s, but the operator may not change PersistentVolumes and PVCs, so new volumes are not protected, "+
 			"protected PVCs cannot be deleted and deleted ones do not expire", kit.Few(found.retaining), names.KeepDeletedAnnotation)
-		failing.Hint = grant
-	case found.stranded > 0:
-		failing.Message = fmt.Sprintf("the operator may no longer change the %d PersistentVolume(s) with the label %s, so their PVCs cannot be deleted "+
+		failing = append(failing, cephv1.Problem{Reason: reasonPermission, Message: message, Remedy: grant})
+	}
+	if found.stranded > 0 {
+		message := fmt.Sprintf("the operator may no longer change the %d PersistentVolume(s) with the label %s, so their PVCs cannot be deleted "+
 			"and their data is never removed", found.stranded, names.RetentionLabel)
-		failing.Hint = grant + ", or run kubectl castellan volume purge --all"
-	case len(found.invalid) > 0:
-		failing.Reason = reasonInvalid
-		failing.Message = kit.FewOf(found.invalid, "; ")
-		failing.Hint = "correct or remove the annotation"
-	default:
-		failing = kit.Condition{Type: failing.Type}
+		// The command covers all clusters, and refuses a namespace.
+		purge := advice.Do("end the protection, which destroys the data of all deleted PVCs").Command("kubectl castellan volume purge --all")
+		failing = append(failing, cephv1.Problem{Reason: reasonPermission, Message: message, Remedy: grant.Otherwise(purge)})
+	}
+	for _, message := range found.invalid {
+		failing = append(failing, cephv1.Problem{Reason: reasonInvalid, Message: message, Remedy: advice.Do("correct or remove the annotation")})
 	}
 
-	limited := kit.Condition{Type: names.ConditionVolumeRetentionLimited}
 	if len(found.limited) > 0 {
-		limited.Status = metav1.ConditionTrue
-		limited.Reason = reasonLimit
-		limited.Message = "deleted volumes have reached their limit, so new ones are not protected, in namespace " + kit.Few(found.limited)
-		limited.Hint = limitHint
+		message := "deleted volumes have reached their limit, so new ones are not protected, in namespace " + kit.Few(found.limited)
+		limited = append(limited, cephv1.Problem{Reason: reasonLimit, Severity: cephv1.Warning, Message: message, Remedy: limitRemedy})
 	}
-	return []kit.Condition{failing, limited}
+	return []kit.Condition{kit.Reporting(names.ConditionVolumeRetentionFailing, failing...), kit.Reporting(names.ConditionVolumeRetentionLimited, limited...)}
 }

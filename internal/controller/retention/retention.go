@@ -18,7 +18,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
@@ -154,9 +156,9 @@ func planRefused(pv *volume, refusal *usage.Refusal) kit.Plan {
 	}
 
 	return kit.Plan{Wait: &kit.Wait{
-		Reason: "ExpiryBlocked", Blocked: true, For: recheck,
+		Reason: "ExpiryBlocked", Severity: cephv1.Blocked, For: recheck,
 		Message: "the volume of the deleted PVC " + volumes.Claim(pv) + " does not expire: " + refusal.Message,
-		Hint:    "undelete or purge the volume: " + names.DocsURL + "guides/undelete.md#when-a-volume-counts-as-used",
+		Remedy:  advice.Do("undelete or purge the volume").Guide("guides/undelete.md#when-a-volume-counts-as-used"),
 	}}
 }
 

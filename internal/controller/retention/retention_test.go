@@ -518,7 +518,7 @@ func TestReport(t *testing.T) {
 		report := Report{Cache: reader, Live: reader, Permitted: c.permitted}
 		found, err := report.Conditions(t.Context())
 		must(t, err)
-		if got := found[0]; !strings.Contains(got.Text(), c.want) || (got.Status == "") != (c.want == "") {
+		if got := found[0]; !strings.Contains(got.Message, c.want) || (got.Status == "") != (c.want == "") {
 			t.Errorf("permitted: %t, %s: got %+v, want %q", c.permitted, kit.Name(c.object), got, c.want)
 		}
 	}

@@ -10,12 +10,12 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -172,17 +172,27 @@ func (*Maintenance) Plan(cl *cephv1.CephCluster, observed MaintenanceState) kit.
 		plan.Conditions = nil // kit reports the wait or a failure
 	} else if len(nodes) > 0 {
 		plan.Next = pollIdle
-		problem := fmt.Sprintf("the mons of %s are not replaced, and noout is set on %s",
-			kit.Few(nodes), cmp.Or(kit.Few(slices.Sorted(maps.Keys(observed.OSDs))), "no OSD"))
-		plan.Conditions[0] = kit.Condition{
-			Type:    names.ConditionNodeMaintenance,
-			Status:  metav1.ConditionTrue,
-			Reason:  "InMaintenance",
-			Message: problem,
-			Hint:    "to end it, run kubectl castellan -n " + cl.Namespace + " node maintenance stop NODE",
-		}
+		plan.Conditions[0] = kit.Reporting(names.ConditionNodeMaintenance, observed.describeNodes(cl.Namespace, nodes)...)
 	}
 	return plan
+}
+
+// describeNodes says what the maintenance of each node means, and how to end it.
+func (s MaintenanceState) describeNodes(namespace string, nodes []string) (problems []cephv1.Problem) {
+	osdsOfNode := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(s.OSDs)) {
+		node := s.OSDs[name].Node
+		osdsOfNode[node] = append(osdsOfNode[node], name)
+	}
+
+	for _, node := range nodes {
+		problems = append(problems, cephv1.Problem{
+			Reason: "InMaintenance", Severity: cephv1.Warning, Subject: "node/" + node,
+			Message: fmt.Sprintf("the mons of %s are not replaced, and noout is set on %s", node, cmp.Or(kit.Few(osdsOfNode[node]), "no OSD")),
+			Remedy:  advice.Do("when the work is done, end the maintenance").Plugin(namespace, "node maintenance stop %s", node),
+		})
+	}
+	return problems
 }
 
 // Teardown implements kit.Controller. It undoes nothing: if the cluster's data is retained, the next CephCluster finds the record in Ceph.

@@ -128,7 +128,6 @@ func (s cephState) planFlags(cl *cephv1.CephCluster, desired map[string]nooutHol
 			Reason:  "WaitingForOSDs",
 			For:     5 * time.Second,
 			Message: fmt.Sprintf("noout stays set while Ceph has %s down, for at most %v", kit.Few(awaited), timeout),
-			Hint:    "run kubectl castellan -n " + cl.Namespace + " why " + awaited[0] + " if this lasts",
 		}
 	}
 	return plan

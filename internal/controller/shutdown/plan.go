@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
@@ -202,28 +203,28 @@ func (o Observed) planRunning(cl *cephv1.CephCluster) kit.Plan {
 		plan.Wait.Message = "the stop waits: " + plan.Wait.Message
 	case len(o.Mounted) > 0:
 		plan.Wait = &kit.Wait{
-			Reason:  "FilesystemsMounted",
-			Message: "the stop waits for mounted filesystems: " + kit.Few(o.Mounted),
-			Blocked: true,
-			For:     10 * time.Second,
-			Hint:    "unmount them, or run kubectl castellan -n " + cl.Namespace + " cluster stop --force",
+			Reason:   "FilesystemsMounted",
+			Message:  "the stop waits for mounted filesystems: " + kit.Few(o.Mounted),
+			Severity: cephv1.Blocked,
+			For:      10 * time.Second,
+			Remedy:   advice.Do("unmount them").Otherwise(advice.Do("stop the cluster regardless").Plugin(cl.Namespace, "cluster stop --force")),
 		}
 		// The stop is requested and has not begun, so attached volumes are the only cause left.
 	case value == downtime.Stop:
 		plan.Wait = &kit.Wait{
-			Reason:  "VolumesInUse",
-			Message: "the stop waits for attached volumes: " + kit.Few(o.Attached),
-			Blocked: true,
-			For:     5 * time.Second,
-			Hint:    "stop their pods, which kubectl castellan -n " + cl.Namespace + " cluster stop names",
+			Reason:   "VolumesInUse",
+			Message:  "the stop waits for attached volumes: " + kit.Few(o.Attached),
+			Severity: cephv1.Blocked,
+			For:      5 * time.Second,
+			Remedy:   advice.Do("stop their pods, which this command names").Plugin(cl.Namespace, "cluster stop"),
 		}
 	case value != "" && value != "false":
 		plan.Wait = &kit.Wait{
-			Reason:  "InvalidRequest",
-			Message: fmt.Sprintf("annotation %s has the value %q, which is ignored", names.StopAnnotation, value),
-			Hint:    "set it to true or force, or remove it",
-			Blocked: true,
-			For:     pollIdle,
+			Reason:   "InvalidRequest",
+			Message:  fmt.Sprintf("annotation %s has the value %q, which is ignored", names.StopAnnotation, value),
+			Remedy:   advice.Do("set it to true or force, or remove it"),
+			Severity: cephv1.Blocked,
+			For:      pollIdle,
 		}
 	}
 
@@ -260,7 +261,7 @@ func (o Observed) planStop(cl *cephv1.CephCluster, elapsed time.Duration, force 
 		return o.stepPlan(reason, fmt.Sprintf("the stop waits up to %v for %s", inFlightTimeout, kit.Few(o.InFlight)))
 	case waitsForCeph && o.CephErr != nil:
 		plan := o.stepPlan(reason, fmt.Sprintf("the stop waits up to %v for Ceph, to set noout and flush the filesystems: %v", stopTimeout, o.CephErr))
-		plan.Wait.Hint = "bring Ceph back, or run kubectl castellan -n " + cl.Namespace + " cluster stop --force to go on without that"
+		plan.Wait.Remedy = advice.Do("bring Ceph back").Otherwise(advice.Do("go on without that").Plugin(cl.Namespace, "cluster stop --force"))
 		return plan
 	case o.Ceph != nil:
 		// Taking a filesystem down closes its sessions, so it stays up if it has clients: they can then reconnect after the start.
@@ -300,7 +301,7 @@ func (o Observed) prepareCeph(cl *cephv1.CephCluster, flush bool) (do []kit.Acti
 }
 
 func (o Observed) reportStopped(cl *cephv1.CephCluster) kit.Plan {
-	stopped := kit.Condition{Type: names.ConditionStopped, Status: metav1.ConditionTrue, Reason: "Stopped", Message: "the cluster is stopped on request"}
+	stopped := cephv1.Problem{Reason: "Stopped", Message: "the cluster is stopped on request", Remedy: downtime.StartRemedy(cl)}
 	left := slices.Clone(o.Copies)
 	for _, pod := range o.Terminating {
 		left = append(left, pod.Name)
@@ -313,8 +314,7 @@ func (o Observed) reportStopped(cl *cephv1.CephCluster) kit.Plan {
 	if len(left) > 0 {
 		plan.Next = pollIdle
 	}
-	stopped.Hint = downtime.StartHint(cl)
-	plan.Conditions = []kit.Condition{stopped}
+	plan.Conditions = []kit.Condition{kit.Reporting(names.ConditionStopped, stopped)}
 	return plan
 }
 

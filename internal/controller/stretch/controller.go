@@ -6,6 +6,7 @@
 package stretch
 
 import (
+	"cmp"
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
@@ -22,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
 
 // Controller reconciles the stretch mode of CephClusters.
@@ -49,11 +51,13 @@ type Observed struct {
 	// Layout is the stretch configuration of the spec. It provides the fields Data and Arbiter, which name the zones, Label,
 	// which is the nodes' zone label, and Type and SubType, which are the CRUSH types of a zone and of a failure domain in it.
 	*zones.Layout
-	Version release.Version
-	Quorum  cephmon.Quorum
-	OSDMap  cephosd.Map
-	Tree    cephosd.Tree
-	Rules   []crush.Rule
+	// Namespace is that of the cluster, and Root is its CRUSH root.
+	Namespace, Root string
+	Version         release.Version
+	Quorum          cephmon.Quorum
+	OSDMap          cephosd.Map
+	Tree            cephosd.Tree
+	Rules           []crush.Rule
 	// NodeZones has the zone label of the node on which each mon and OSD runs, by the daemon's name in Ceph.
 	NodeZones map[string]string
 }
@@ -68,7 +72,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 
-	observed := Observed{Layout: zones.Of(&cl.Spec)}
+	observed := Observed{Layout: zones.Of(&cl.Spec), Namespace: cl.Namespace, Root: crushRoot(cl)}
 	observed.Version, _ = release.ParseLabel(cluster.Pods.CephVersion) // an unknown version gets the stricter rules
 	if err := observed.read(ctx, cluster.Ceph); err != nil {
 		message := "cannot read the state of stretch mode: " + err.Error()
@@ -77,6 +81,10 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 
 	observed.NodeZones, err = c.readNodeZones(ctx, cl.Namespace, observed.Label)
 	return observed, err
+}
+
+func crushRoot(cl *cephv1.CephCluster) string {
+	return cmp.Or(cl.Spec.Storage.Config[storageconfig.CrushRoot], "default")
 }
 
 // readNodeZones returns Observed.NodeZones. It leaves out the daemons whose nodes are gone or have no such label.

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -21,7 +20,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/storage/pools"
-	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
 
 // The controller polls, because Ceph sends no event when its maps change.
@@ -45,7 +43,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	switch {
 	case !hasRule && badTopology == nil && observed.monsMissing() == nil:
 		// The rule is created only once mons and OSDs are in place, so that a wrong subFailureDomain can be corrected until then.
-		plan.Do = []kit.Action{pools.AddRule{Rule: observed.newRule(cmp.Or(cl.Spec.Storage.Config[storageconfig.CrushRoot], "default"))}}
+		plan.Do = []kit.Action{pools.AddRule{Rule: observed.newRule(crushRoot(cl))}}
 	case enabled:
 		// The most urgent problem is reported.
 		problem := cmp.Or(
@@ -60,10 +58,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			observed.ruleDiffers(),
 		)
 		if problem != nil {
-			plan.Conditions[0].Status = metav1.ConditionTrue
-			plan.Conditions[0].Reason = problem.Reason
-			plan.Conditions[0].Message = problem.Message
-			plan.Conditions[0].Hint = problem.Hint
+			plan.Conditions[0] = kit.Reporting(names.ConditionStretchDegraded, problem.Problems()...)
 		}
 	default:
 		// Stretch mode is turned on once nothing stands in its way. Older releases of Ceph demand equal weights for that.
@@ -92,7 +87,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 func zoneDown(dataZones []dataZone) *kit.Wait {
 	for _, z := range dataZones {
 		if z.up == 0 {
-			return waiting("ZoneLost", "no OSD of zone %s is up, so turning it on would block I/O; start or replace its OSDs", z.name)
+			return withRemedy("start or replace its OSDs", waiting("ZoneLost", "no OSD of zone %s is up, so turning it on would block I/O", z.name))
 		}
 	}
 	return nil
@@ -112,8 +107,19 @@ func waiting(reason, format string, args ...any) *kit.Wait {
 	return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), For: pollWaiting}
 }
 
-func blocked(reason, message string, hint advice.Text) *kit.Wait {
-	return &kit.Wait{Reason: reason, Message: message, Hint: string(hint), For: 15 * time.Second, Blocked: true}
+// withRemedy adds to a wait what a person can do if the wait does not end by itself.
+func withRemedy(remedy advice.Text, wait *kit.Wait) *kit.Wait {
+	wait.Remedy = advice.Do(remedy)
+	return wait
+}
+
+func blocked(reason, message string, remedy advice.Remedy) *kit.Wait {
+	return &kit.Wait{Reason: reason, Severity: cephv1.Blocked, Message: message, Remedy: remedy, For: 15 * time.Second}
+}
+
+// ioBlocked reports that OSDs are down without which no PG is active.
+func ioBlocked(message string, remedy advice.Remedy) *kit.Wait {
+	return &kit.Wait{Reason: "ZoneOSDsDown", Severity: cephv1.Outage, Message: message, Remedy: remedy}
 }
 
 // monsInQuorum returns the mons of a zone that are in quorum.
@@ -143,7 +149,7 @@ func (s Observed) externalMon(cl *cephv1.CephCluster) *kit.Wait {
 		if _, joined := s.Quorum.Monmap.Find(id); joined {
 			return blocked("ExternalMon",
 				"spec.mon.externalMonIDs: a stretch cluster does not support mon "+id+", because with an extra mon one data zone and the arbiter may be no majority",
-				"remove it from this field, and stop it once the operator has removed it from the monmap")
+				advice.Do("remove it from this field, and stop it once the operator has removed it from the monmap"))
 		}
 	}
 	return nil
@@ -192,12 +198,14 @@ func (s Observed) dataZones() (dataZones []dataZone) {
 // outsideDataZones reports OSDs and zone buckets outside the data zones.
 func (s Observed) outsideDataZones() *kit.Wait {
 	var osds, buckets []string
+	var moves advice.Remedy
 	zoneOf := s.Tree.Buckets(s.Type)
 	hostOf := s.Tree.Buckets("host")
 	for _, node := range s.Tree.Nodes {
 		switch {
 		case node.Type == "osd" && !slices.Contains(s.Data, s.Zone(zoneOf[node.Name])):
 			osds = append(osds, fmt.Sprintf("%s (host %s, %s %s)", node.Name, hostOf[node.Name], s.Type, cmp.Or(zoneOf[node.Name], "not set")))
+			moves = append(moves, s.moveHost(hostOf[node.Name], s.NodeZones[node.Name])...)
 		case node.Type == s.Type && !slices.Contains(s.Data, s.Zone(node.Name)):
 			buckets = append(buckets, node.Name)
 		}
@@ -207,11 +215,21 @@ func (s Observed) outsideDataZones() *kit.Wait {
 	case len(osds) > 0:
 		return blocked("OSDOutsideDataZones",
 			"OSDs outside "+strings.Join(s.Data, " and ")+": "+kit.Few(osds),
-			advice.Format("if the node was labelled late, run `ceph osd crush move <host> %s=<name> root=<root>`; otherwise remove them", s.Type))
+			moves[:min(len(moves), 1)].Otherwise(advice.Do("label their nodes with a data zone, or remove these OSDs")))
 	case len(buckets) > 0:
-		return blocked("ExtraZone", "Ceph allows only two buckets of type "+s.Type, advice.Format("remove %s with `ceph osd crush rm`", advice.List(buckets, ", ")))
+		return blocked("ExtraZone", "Ceph allows only two buckets of type "+s.Type,
+			advice.Do("remove %s", buckets[0]).Plugin(s.Namespace, "ceph osd crush rm %s", buckets[0]))
 	}
 	return nil
+}
+
+// moveHost returns the step that moves a CRUSH host into the zone of its node's label. It returns none unless that is a data zone.
+func (s Observed) moveHost(host, zone string) advice.Remedy {
+	if !slices.Contains(s.Data, zone) {
+		return nil
+	}
+	return advice.Do("if host %s really is in zone %s, move it there", host, zone).
+		Plugin(s.Namespace, "ceph osd crush move %s %s=%s root=%s", host, s.Type, zones.Bucket(zone), s.Root)
 }
 
 // tooFewDomains reports a data zone that has too few failure domains, usually hosts, to keep its replicas apart.
@@ -237,9 +255,9 @@ func (s Observed) unbalanced(dataZones []dataZone, tolerance float64) *kit.Wait 
 	if math.Abs(first.weight-second.weight) < tolerance*min(first.weight, second.weight)+resolution/2 {
 		return nil
 	}
-	return waiting("ZonesUnbalanced",
-		"%s has a CRUSH weight of %.5f (%d OSDs) and %s of %.5f (%d OSDs), which may differ by %.0f%%; add OSDs to the smaller zone",
-		first.name, first.weight, first.osds, second.name, second.weight, second.osds, 100*tolerance)
+	return withRemedy("add OSDs to the smaller zone", waiting("ZonesUnbalanced",
+		"%s has a CRUSH weight of %.5f (%d OSDs) and %s of %.5f (%d OSDs), which may differ by %.0f%%",
+		first.name, first.weight, first.osds, second.name, second.weight, second.osds, 100*tolerance))
 }
 
 func (s Observed) stretchRule() (crush.Rule, bool) {
@@ -270,14 +288,14 @@ func (s Observed) ruleDiffers() *kit.Wait {
 	return blocked("RuleDiffers",
 		fmt.Sprintf("%s.subFailureDomain: CRUSH rule %s does not separate replicas by %s, and is not changed because all data would move",
 			zones.Field, zones.Rule, s.SubType),
-		"restore the value, or edit the rule")
+		advice.Do("restore the value, or edit the rule"))
 }
 
 // copyErasureCoded is the remedy for an erasure coded pool.
-const copyErasureCoded = "copy its data into a replicated pool, and only then delete it"
+var copyErasureCoded = advice.Do("copy its data into a replicated pool, and only then delete it")
 
-func useStretchRule(pool string) advice.Text {
-	return advice.Format("run `ceph osd pool set %s crush_rule %s`", pool, zones.Rule)
+func (s Observed) useStretchRule(pool string) advice.Remedy {
+	return advice.Do("if there is room, give it the stretch rule").Plugin(s.Namespace, "ceph osd pool set %s crush_rule %s", pool, zones.Rule)
 }
 
 // poolBlocker reports a pool for which Ceph would refuse stretch mode, or whose data stretch mode would move unasked.
@@ -295,7 +313,7 @@ func (s Observed) poolBlocker() *kit.Wait {
 		case detail.CrushRule != rule.ID && !strings.HasPrefix(detail.Name, "."):
 			// Ceph's own pools, such as .mgr, are exempt.
 			return blocked("PoolNotStretched", fmt.Sprintf("pool %s would be moved and get %d replicas", detail.Name, zones.Replicas),
-				"if there is room, "+useStretchRule(detail.Name))
+				s.useStretchRule(detail.Name))
 		}
 	}
 	return nil
@@ -306,7 +324,7 @@ func (s Observed) unprotectedPool() *kit.Wait {
 	for _, detail := range s.OSDMap.Pools {
 		if detail.Size < zones.Replicas {
 			return blocked("PoolNotStretched", fmt.Sprintf("pool %s has only %d replicas", detail.Name, detail.Size),
-				advice.Format("run `ceph osd pool set %s size %d`", detail.Name, zones.Replicas))
+				advice.Do("raise its size").Plugin(s.Namespace, "ceph osd pool set %s size %d", detail.Name, zones.Replicas))
 		}
 
 		i := slices.IndexFunc(s.Rules, func(r crush.Rule) bool { return r.ID == detail.CrushRule })
@@ -314,13 +332,13 @@ func (s Observed) unprotectedPool() *kit.Wait {
 			continue
 		}
 
-		hint := useStretchRule(detail.Name)
+		remedy := s.useStretchRule(detail.Name)
 		if detail.Type == pool.TypeErasure {
-			hint = copyErasureCoded
+			remedy = copyErasureCoded
 		} else if s.Rules[i].Name == zones.Rule {
-			hint = "undo the edit of that rule in the CRUSH map"
+			remedy = advice.Do("undo the edit of that rule in the CRUSH map")
 		}
-		return blocked("PoolNotStretched", fmt.Sprintf("CRUSH rule %s of pool %s does not keep replicas in both data zones", s.Rules[i].Name, detail.Name), hint)
+		return blocked("PoolNotStretched", fmt.Sprintf("CRUSH rule %s of pool %s does not keep replicas in both data zones", s.Rules[i].Name, detail.Name), remedy)
 	}
 	return nil
 }
@@ -350,19 +368,23 @@ func (s Observed) spansDataZones(rule crush.Rule) bool {
 // labelled again. They would fail together with the wrong zone.
 func (s Observed) zoneMismatch() *kit.Wait {
 	inCeph := s.Tree.Buckets(s.Type)
+	hostOf := s.Tree.Buckets("host")
 	var daemons []string
-	check := func(name, bucket string) {
+	var moves advice.Remedy
+	check := func(name, bucket string, move advice.Remedy) {
 		if zone, runs := s.NodeZones[name]; runs && zones.Bucket(zone) != bucket {
 			daemons = append(daemons, fmt.Sprintf("%s (%s in Ceph, %s on its node)", name, cmp.Or(bucket, "none"), zone))
+			moves = append(moves, move...)
 		}
 	}
 
 	for _, mon := range s.Quorum.Monmap.Mons {
-		check("mon."+mon.Name, mon.CrushLocation[s.Type])
+		check("mon."+mon.Name, mon.CrushLocation[s.Type],
+			advice.Do("if its node has really moved, replace mon %s", mon.Name).Plugin(s.Namespace, "mons move %s", mon.Name))
 	}
 	for _, n := range s.Tree.Nodes {
 		if n.Type == "osd" {
-			check(n.Name, inCeph[n.Name])
+			check(n.Name, inCeph[n.Name], s.moveHost(hostOf[n.Name], s.NodeZones[n.Name]))
 		}
 	}
 
@@ -370,8 +392,7 @@ func (s Observed) zoneMismatch() *kit.Wait {
 		return nil
 	}
 	return blocked("ZoneMismatch", "Ceph counts these daemons in another zone than the label "+s.Label+" of their nodes: "+kit.Few(daemons),
-		advice.Format("correct the label; if the node has really moved, run `ceph osd crush move <host> %s=<name>` for its OSDs, "+
-			"and `kubectl castellan mons move` for a mon", s.Type))
+		advice.Do("correct the label").And(moves[:min(len(moves), 1)]))
 }
 
 // quorumNeedsOneZone reports a data zone without which the mons in quorum would be no majority.
@@ -380,7 +401,7 @@ func (s Observed) quorumNeedsOneZone() *kit.Wait {
 	for _, zone := range s.Data {
 		remaining := len(s.Quorum.Names) - len(s.monsInQuorum(zone))
 		if 2*remaining <= all {
-			return waiting("TooFewMons", "losing zone %s now would stop the cluster: only %d of %d mons are in quorum outside it; see status.components.mon",
+			return waiting("TooFewMons", "losing zone %s now would stop the cluster: only %d of %d mons are in quorum outside it",
 				zone, remaining, all)
 		}
 	}
@@ -393,7 +414,7 @@ func (s Observed) otherElectionStrategy() *kit.Wait {
 		return nil
 	}
 	return blocked("ElectionStrategyChanged", "the mons do not elect their leader by connectivity, so a split between the zones could stop the cluster",
-		"run `ceph mon set election_strategy connectivity`")
+		advice.Do("set the strategy again").Plugin(s.Namespace, "ceph mon set election_strategy connectivity"))
 }
 
 // outage reports a zone that is wholly or partly down, or is recovering. Ceph goes on without a zone, in degraded stretch mode,
@@ -403,7 +424,7 @@ func (s Observed) outage(dataZones []dataZone) *kit.Wait {
 
 	// This comes first, because the cases below rely on the other zone, and one of them advises giving a zone up.
 	if !slices.ContainsFunc(dataZones, func(zone dataZone) bool { return zone.up > 0 }) {
-		return waiting("ZoneOSDsDown", "no OSD of either zone is up; start them, and replace none: only one zone may have the latest writes")
+		return ioBlocked("no OSD of either zone is up", advice.Do("start them, and replace none: only one zone may have the latest writes"))
 	}
 
 	for _, zone := range dataZones {
@@ -413,12 +434,13 @@ func (s Observed) outage(dataZones []dataZone) *kit.Wait {
 		mons := s.monsInQuorum(zone.name)
 		switch {
 		case mode.Degraded > 0 && (zone.up == 0 || len(mons) == 0):
-			return waiting("ZoneLost", "zone %s is lost; Ceph keeps %d replicas in the other zone until its mons and OSDs return", zone.name, zones.ReplicasPerZone)
+			message := fmt.Sprintf("zone %s is lost; Ceph keeps %d replicas in the other zone until its mons and OSDs return", zone.name, zones.ReplicasPerZone)
+			return blocked("ZoneLost", message, advice.Do("bring the zone back").Guide("guides/stretch-cluster.md#when-a-zone-fails"))
 		case len(mons) == 0:
 			return waiting("ZoneMonsDown", "zone %s has no mon in quorum, and its OSDs can use no other", zone.name)
 		case zone.up == 0:
-			return waiting("ZoneOSDsDown", "all %d OSDs of zone %s are down, and I/O is blocked while it has mons in quorum; start the OSDs, or stop mon %s",
-				zone.osds, zone.name, kit.Few(mons))
+			message := fmt.Sprintf("all %d OSDs of zone %s are down, and I/O is blocked while it has mons in quorum", zone.osds, zone.name)
+			return ioBlocked(message, advice.Do("start the OSDs, or stop mon %s", advice.List(mons, ", ")))
 		}
 	}
 

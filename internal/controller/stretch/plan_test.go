@@ -251,8 +251,8 @@ func TestWhatSurvivingAZoneDependsOn(t *testing.T) {
 
 		got := new(Controller).Plan(&cephv1.CephCluster{}, s).Conditions[0]
 
-		if got.Reason != c.reason || !strings.Contains(got.Text(), c.message) {
-			t.Errorf("%s: StretchDegraded = %q: %s; want %q and %q", name, got.Reason, got.Text(), c.reason, c.message)
+		if got.Reason != c.reason || !strings.Contains(got.Message, c.message) {
+			t.Errorf("%s: StretchDegraded = %q: %s; want %q and %q", name, got.Reason, got.Message, c.reason, c.message)
 		}
 	}
 }

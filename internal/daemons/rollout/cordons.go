@@ -9,6 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -71,7 +73,7 @@ func (s *State) observeCordons(ctx context.Context, group Group) error {
 
 		if problem != "" {
 			daemon.cordoned = true
-			daemon.problem = problem
+			daemon.problem = &cephv1.Problem{Message: problem}
 		}
 	}
 	return nil
@@ -181,8 +183,8 @@ func (s State) cordonWait() *kit.Wait {
 	return &kit.Wait{
 		Reason:  ReasonCordoned,
 		Message: describe(list) + " is not restarted, because it could not start again on its cordoned node",
-		Object:  list[0].Name,
+		Subject: list[0].Name,
 		For:     pollBlocked,
-		Hint:    "uncordon the node, or drain it if the daemon may stay down",
+		Remedy:  advice.Do("uncordon the node, or drain it if the daemon may stay down"),
 	}
 }

@@ -2,12 +2,13 @@ package rollout
 
 import (
 	"context"
-	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -83,8 +84,10 @@ func (s State) recordedFailureWait() *kit.Wait {
 		return nil
 	}
 	return &kit.Wait{
-		Reason: ReasonNotRecovered, Message: failed + " did not come back with the new pod template", Object: failed, Blocked: true, For: pollBlocked,
-		Hint: fmt.Sprintf("fix or revert the spec; if %s failed for another reason, delete ConfigMap %s", failed, record.Name),
+		Reason: ReasonNotRecovered, Message: failed + " did not come back with the new pod template", Subject: failed,
+		Severity: cephv1.Blocked, For: pollBlocked,
+		Remedy: advice.Do("fix or revert the spec").
+			Then("if %s failed for another reason, let the rollout continue", failed).Kubectl(record.Namespace, "delete configmap %s", record.Name),
 	}
 }
 

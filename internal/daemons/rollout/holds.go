@@ -103,7 +103,7 @@ func (s State) soakWait() *kit.Wait {
 	if crashed := s.where(func(m *member) bool { return m.crashed && !m.excused() }); len(crashed) > 0 {
 		return &kit.Wait{
 			Reason: ReasonNotRecovered, Message: fmt.Sprintf("%s crashed after the update and must stay up for %v", describe(crashed), s.crashSoakTime()),
-			Object: crashed[0].Name, For: pollBlocked,
+			Subject: crashed[0].Name, For: pollBlocked,
 		}
 	}
 
@@ -119,7 +119,7 @@ func (s State) soakWait() *kit.Wait {
 		return nil
 	}
 	return &kit.Wait{Reason: ReasonRestarting, Message: fmt.Sprintf("%s must stay up for %v before the next restart", describe(soaking), s.soakTime),
-		Object: soaking[0].Name, For: pollRestart}
+		Subject: soaking[0].Name, For: pollRestart}
 }
 
 // observeOverride holds all restarts while daemons could not start with the user's ceph.conf.

@@ -4,7 +4,10 @@ import (
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -46,8 +49,8 @@ type member struct {
 	ready, up bool
 	// scaledDown means that Live has no replicas.
 	scaledDown bool
-	// problem is why the pod does not run, or "" if it runs or is just starting.
-	problem string
+	// problem is why the pod does not run, or nil if it runs or is just starting.
+	problem *cephv1.Problem
 	// away means that the daemon is not ready, and that its node is cordoned, not ready or gone.
 	away bool
 	// justFailed means that a pod of the daemon was ready or created, or that its node came back, less than StuckAfter ago. The
@@ -105,7 +108,7 @@ func (m *member) back() bool { return m.ready && m.up }
 func (m *member) running() bool { return m.ready || m.up }
 
 // failing reports whether the daemon is down because its pod has a problem, and not because it is starting or its node is away.
-func (m *member) failing() bool { return !m.running() && m.problem != "" && !m.away }
+func (m *member) failing() bool { return !m.running() && m.problem != nil && !m.away }
 
 // updated reports whether the daemon was given the desired template and is back.
 func (m *member) updated() bool { return m.restarted() && m.hasDesiredTemplate() && m.back() }
@@ -144,11 +147,14 @@ func namesOf(list []*member) []string {
 	return out
 }
 
+// remedy returns the remedy of the daemon's problem, if it has one.
+func (m *member) remedy() advice.Remedy { return ptr.Deref(m.problem, cephv1.Problem{}).Remedy }
+
 // describe names daemons for a message, with the problem of the first. The list must not be empty.
 func describe(list []*member) string {
 	daemons := namesOf(list)
-	if problem := list[0].problem; problem != "" {
-		daemons[0] += " (" + problem + ")"
+	if problem := list[0].problem; problem != nil {
+		daemons[0] += " (" + problem.Message + ")"
 	}
 	return kit.Few(daemons)
 }

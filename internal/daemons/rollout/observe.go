@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
@@ -194,7 +195,7 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 		daemon.problem = diagnose.Deployment(daemon.Live, podsOf[daemon])
 		if !available[host] {
 			daemon.away = true
-			daemon.problem = "node " + host + " is cordoned or not ready"
+			daemon.problem = &cephv1.Problem{Message: "node " + host + " is cordoned or not ready"}
 		}
 
 		// A pod outlives the reboot of its node, and the time for which the node was down is no failure of the daemon.
@@ -226,7 +227,7 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 		if stranded {
 			daemon.moved = true
 			daemon.away = false
-			daemon.problem = "its pod is bound to a node that is not ready"
+			daemon.problem = &cephv1.Problem{Message: "its pod is bound to a node that is not ready"}
 		}
 
 		// A cordon shows that a person has taken the node away, so the node does not count as failed.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -157,8 +158,8 @@ func (s State) next() decision {
 	case len(outdated) == 0:
 		return decision{wait: notBackWait(s.where(func(m *member) bool { return m.stoppedAndAwaited() || m.untried }))}
 	case s.paused:
-		return decision{wait: &kit.Wait{Reason: ReasonPaused, Message: "the rollout is paused", Blocked: true, For: pollBlocked,
-			Hint: "remove the annotation " + names.PauseRolloutAnnotation + " from the CephCluster to resume"}}
+		return decision{wait: &kit.Wait{Reason: ReasonPaused, Message: "the rollout is paused", Severity: cephv1.Blocked, For: pollBlocked,
+			Remedy: advice.Do("remove the annotation %s from the CephCluster to resume", names.PauseRolloutAnnotation)}}
 	case s.cannotStart != nil:
 		return decision{wait: s.cannotStart}
 	case s.stale:
@@ -219,8 +220,8 @@ func (s State) next() decision {
 	}
 	return decision{
 		wait: cmp.Or(choice.wait, s.cordonWait(), &kit.Wait{
-			Reason: ReasonDown, Message: "waiting for " + describe(eligible) + " to start", Object: eligible[0].Name, For: pollBlocked,
-			Hint: cephv1.HintOf(eligible[0].problem),
+			Reason: ReasonDown, Message: "waiting for " + describe(eligible) + " to start", Subject: eligible[0].Name, For: pollBlocked,
+			Remedy: eligible[0].remedy(),
 		}),
 	}
 }
@@ -279,8 +280,8 @@ func (s State) nextRunning(running []*member) decision {
 				wait: &kit.Wait{
 					Reason:  ReasonRestarting,
 					Message: "waiting for the pod of " + describe(unready) + " to be ready",
-					Hint:    cephv1.HintOf(unready[0].problem),
-					Object:  unready[0].Name,
+					Remedy:  unready[0].remedy(),
+					Subject: unready[0].Name,
 					For:     pollRestart,
 				},
 			}
@@ -397,7 +398,7 @@ func (s State) batchLimit() int {
 
 // restart returns the decision to restart a batch, which must not be empty.
 func restart(batch []*member) decision {
-	wait := &kit.Wait{Reason: ReasonRestarting, Message: "restarting " + kit.Few(namesOf(batch)), Object: batch[0].Name, For: pollRestart}
+	wait := &kit.Wait{Reason: ReasonRestarting, Message: "restarting " + kit.Few(namesOf(batch)), Subject: batch[0].Name, For: pollRestart}
 	return decision{batch: batch, wait: wait}
 }
 
@@ -407,19 +408,21 @@ func notBackWait(awaited []*member) *kit.Wait {
 		return nil
 	}
 
-	stuck := filter(awaited, func(m *member) bool { return m.overdue || m.problem != "" })
+	stuck := filter(awaited, func(m *member) bool { return m.overdue || m.problem != nil })
 	if len(stuck) == 0 {
 		wait := restart(awaited).wait
 		if slow := filter(awaited, func(m *member) bool { return m.slow }); len(slow) > 0 {
 			wait.Message = "still starting: " + kit.Few(namesOf(slow))
-			wait.Object = slow[0].Name
+			wait.Subject = slow[0].Name
 		}
 		return wait
 	}
 
 	return &kit.Wait{
-		Reason: ReasonNotRecovered, Message: "not back after the update: " + describe(stuck), Object: stuck[0].Name, Blocked: true, For: pollBlocked,
-		Hint: "fix or revert the spec; to continue without the daemon, label its Deployment " + names.DoNotReconcileLabel,
+		Reason: ReasonNotRecovered, Message: "not back after the update: " + describe(stuck), Subject: stuck[0].Name,
+		Severity: cephv1.Blocked, For: pollBlocked,
+		Remedy: stuck[0].remedy().Otherwise(advice.Do("fix or revert the spec")).
+			Then("to continue without the daemon, label its Deployment %s", names.DoNotReconcileLabel),
 	}
 }
 
@@ -443,8 +446,8 @@ func (s State) unmanagedWait() *kit.Wait {
 	if len(retiring) > 0 && len(unmanaged) == 0 {
 		return &kit.Wait{
 			Reason: ReasonUnmanaged, Message: fmt.Sprintf("being replaced or removed, and so not upgraded to Ceph %s: %s", s.version, kit.Few(retiring)),
-			Blocked: true, For: time.Minute,
-			Hint: "let that finish, or cancel it; kubectl castellan status shows what it waits for",
+			Severity: cephv1.Blocked, For: time.Minute,
+			Remedy: advice.Do("let that finish, or cancel it"),
 		}
 	}
 	if len(unmanaged) == 0 {
@@ -452,7 +455,7 @@ func (s State) unmanagedWait() *kit.Wait {
 	}
 	return &kit.Wait{
 		Reason: ReasonUnmanaged, Message: fmt.Sprintf("not managed by the operator and not on Ceph %s: %s", s.version, kit.Few(unmanaged)),
-		Blocked: true, For: time.Minute,
-		Hint: "remove the label " + names.DoNotReconcileLabel + " if it is set, or update these daemons manually",
+		Severity: cephv1.Blocked, For: time.Minute,
+		Remedy: advice.Do("remove the label %s if it is set, or update these daemons manually", names.DoNotReconcileLabel),
 	}
 }

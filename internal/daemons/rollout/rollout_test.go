@@ -90,7 +90,7 @@ func TestRebootDuringABadRollout(t *testing.T) {
 			w := newWorld(t, kind, "a b c")
 			w.Cluster.Spec.SkipUpgradeChecks = true
 			w.setImage("bad")
-			if r := w.expect("a", "manifest unknown"); !r.CanaryFailed || !r.Wait.Blocked {
+			if r := w.expect("a", "manifest unknown"); !r.CanaryFailed || !r.Wait.NeedsPerson() {
 				t.Errorf("result = %+v, want a failed canary and a blocked wait", r)
 			}
 

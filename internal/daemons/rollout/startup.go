@@ -41,7 +41,7 @@ func AwaitsStartupProbe(deployment *appsv1.Deployment, pods []corev1.Pod) bool {
 		pod := &pods[i]
 		initializing := pod.Status.Phase == corev1.PodPending && slices.ContainsFunc(pod.Status.InitContainerStatuses, runs)
 		starting := initializing || slices.ContainsFunc(pod.Status.ContainerStatuses, hasNotStarted)
-		if starting && pod.DeletionTimestamp == nil && diagnose.Pod(pod) == "" {
+		if starting && pod.DeletionTimestamp == nil && diagnose.Pod(pod) == nil {
 			return true
 		}
 	}

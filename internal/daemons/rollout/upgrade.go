@@ -11,6 +11,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -172,9 +174,10 @@ func (s *State) observeInherited(ctx context.Context, group Group) error {
 	}
 	if slices.ContainsFunc(mons.Items, func(d appsv1.Deployment) bool { return hasFormerPods(&d) && VersionOf(&d).Same(s.version) }) {
 		s.withdrawn = cmp.Or(s.withdrawn, &kit.Wait{
-			Reason: ReasonPaused, Blocked: true, For: pollBlocked,
+			Reason: ReasonPaused, Severity: cephv1.Blocked, For: pollBlocked,
 			Message: fmt.Sprintf("the cluster was adopted with mixed Ceph versions, %s and %s", VersionOf(behind[0].Live), s.version),
-			Hint:    "annotate the CephCluster with " + names.PauseRolloutAnnotation + "=false to finish the upgrade",
+			Remedy: advice.Do("finish the upgrade").Kubectl(group.Cluster.Namespace,
+				"annotate --overwrite cephcluster %s %s=false "+names.FieldManagerFlag, group.Cluster.Name, names.PauseRolloutAnnotation),
 		})
 	}
 	return nil
@@ -286,8 +289,8 @@ func HealthGate(kind names.DaemonType, health status.Health) *kit.Wait {
 		return nil
 	}
 	return &kit.Wait{
-		Reason: ReasonHealth, Message: "the Ceph upgrade is blocked by " + strings.Join(errs, ", "), Blocked: true, For: pollBlocked,
-		Hint: "fix the error, or mute its code in spec.healthCheck.muteHealthWarning",
+		Reason: ReasonHealth, Message: "the Ceph upgrade is blocked by " + strings.Join(errs, ", "), Severity: cephv1.Blocked, For: pollBlocked,
+		Remedy: advice.Do("fix the error, or mute its code in spec.healthCheck.muteHealthWarning"),
 	}
 }
 

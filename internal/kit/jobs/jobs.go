@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
@@ -72,8 +73,8 @@ type Status struct {
 	// Output is the termination message of a container that succeeded. Error is that of the latest
 	// one that failed, or a diagnosis if it ran out of memory.
 	Output, Error string
-	// Problem explains why the latest pod does not run or has failed. Stuck is true if it has not started.
-	Problem string
+	// Problem explains why the latest pod does not run or has failed, or is nil. Stuck is true if it has not started.
+	Problem *cephv1.Problem
 	Stuck   bool
 	// Failure is the reason that Kubernetes gives for a failed Job.
 	Failure string
@@ -108,8 +109,10 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 	ownResult := resultBesideSidecar(live, pods)
 	if !ended && ownResult.sidecar != "" {
 		status.Sidecar = ownResult.sidecar
-		hint := "exclude the pod from sidecar injection"
-		status.Problem = cmp.Or(status.Problem, cephv1.WithHint("container "+status.Sidecar+" keeps Job "+name+" from ending", hint))
+		status.Problem = cmp.Or(status.Problem, &cephv1.Problem{
+			Message: "container " + status.Sidecar + " keeps Job " + name + " from ending",
+			Remedy:  advice.Do("exclude the pod from sidecar injection"),
+		})
 		if !policy.AwaitPod {
 			endedAt = ownResult.endedAt
 			succeeded = ownResult.succeeded
@@ -120,7 +123,10 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 	status.EndedAt = endedAt
 	suspended := !ended && !hasActivePod && ptr.Deref(live.Spec.Suspend, false)
 	if suspended {
-		status.Problem = cephv1.WithHint("Job "+name+" is suspended", "set its spec.suspend to false, and exclude it from any queueing system")
+		status.Problem = &cephv1.Problem{
+			Message: "Job " + name + " is suspended",
+			Remedy:  advice.Do("set its spec.suspend to false, and exclude it from any queueing system"),
+		}
 		status.Stuck = true
 	}
 	if ended && policy.Retry > 0 {
@@ -131,7 +137,7 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 	podsDeniedOrFailed := !hasActivePod && live.Status.Active+live.Status.Succeeded == 0
 	notWorking := status.Stuck || podsDeniedOrFailed
 	mayInterrupt := policy.Access != Writes
-	settingsMayFixProblem := policy.OtherSettings && status.Problem != ""
+	settingsMayFixProblem := policy.OtherSettings && status.Problem != nil
 
 	// The order matters. The first five cases are for a Job that has ended, and the others for one that has not.
 	switch {
@@ -277,7 +283,7 @@ func summarize(job *batchv1.Job, pods []corev1.Pod) (status Status, active, lost
 		pending := pod.Status.Phase == "" || pod.Status.Phase == corev1.PodPending
 		active = active || !kube.PodEnded(pod)
 		running = running || (!pending && !kube.PodEnded(pod))
-		status.Stuck = status.Stuck || (pending && diagnose.Pod(pod) != "")
+		status.Stuck = status.Stuck || (pending && diagnose.Pod(pod) != nil)
 		lostSandbox = lostSandbox || diagnose.LostSandbox(pod)
 		status.Output = cmp.Or(Output(pod), status.Output)
 
@@ -289,7 +295,7 @@ func summarize(job *batchv1.Job, pods []corev1.Pod) (status Status, active, lost
 		}
 	}
 
-	status.Problem = diagnose.Job(job, pods).String()
+	status.Problem = diagnose.Job(job, pods).AsProblem()
 	status.Stuck = status.Stuck && !running
 	for _, c := range job.Status.Conditions {
 		if c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue {
@@ -309,7 +315,7 @@ func errorOf(p *corev1.Pod) string {
 		}
 		restartsWithoutMessage := end.Message == "" && p.Spec.RestartPolicy == corev1.RestartPolicyOnFailure
 		if restartsWithoutMessage || end.Reason == "OOMKilled" {
-			return diagnose.Pod(p)
+			return ptr.Deref(diagnose.Pod(p), cephv1.Problem{}).String()
 		}
 		return strings.TrimSpace(end.Message)
 	}

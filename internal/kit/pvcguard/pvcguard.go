@@ -6,13 +6,15 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Guide describes how to get back a PVC that is held.
-const Guide = names.DocsURL + "guides/osds-on-pvcs.md#recover-a-deleted-pvc"
+// Guide is the page that describes how to get back a PVC that is held.
+const Guide = "guides/osds-on-pvcs.md#recover-a-deleted-pvc"
 
 // Held reports whether a PVC has been deleted, and the operator's finalizer keeps it.
 func Held(pvc *corev1.PersistentVolumeClaim) bool {
@@ -38,9 +40,11 @@ func GiveUp(pvc *corev1.PersistentVolumeClaim) kit.Patch {
 	})
 }
 
-// Report returns the problem of the named PVCs, which are deleted but still needed, and its remedy. replace is the advice
-// for doing without them, such as "replace or remove the OSD".
-func Report(pvcs []string, replace string) (problem, remedy string) {
-	return "only a finalizer keeps the deleted PVC " + kit.Few(pvcs) + ", which no new pod can use",
-		replace + ", or recreate the PVC as described in " + Guide
+// Report returns the problem of the named PVCs, which are deleted but still needed. replace is the remedy that does
+// without them, such as "replace or remove the OSD". The caller sets the reason.
+func Report(pvcs []string, replace advice.Remedy) cephv1.Problem {
+	return cephv1.Problem{
+		Message: "only a finalizer keeps the deleted PVC " + kit.Few(pvcs) + ", which no new pod can use",
+		Remedy:  advice.Do("recreate the PVC").Guide(Guide).Otherwise(replace),
+	}
 }

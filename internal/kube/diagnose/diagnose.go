@@ -1,6 +1,6 @@
 // Package diagnose explains why a pod does not run and which field changes that. It is pure.
 //
-// Every function returns "" for a pod that runs, has succeeded or is starting normally. Results
+// Every function finds nothing in a pod that runs, has succeeded or is starting normally. Results
 // omit counters and timestamps, so that an unchanged problem causes no status write.
 package diagnose
 
@@ -20,12 +20,13 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 )
 
 // fields says where the user configures a type of pod. Each value is a phrase for a remedy, such as "spec.placement.mon".
-type fields struct{ placement, resources, metadata, probes, image string }
+type fields struct{ placement, resources, metadata, probes, image advice.Text }
 
 const cephImage = "spec.cephVersion.image"
 
@@ -37,7 +38,7 @@ func fieldsOf(labels map[string]string) fields {
 	// The first match wins: the pod of a device set also has the app label of an OSD or of a prepare Job.
 	switch {
 	case strings.Contains(app, ".csi.ceph.com-"): // a CSI driver
-		plugin := "spec.nodePlugin"
+		plugin := advice.Text("spec.nodePlugin")
 		if strings.HasSuffix(app, "-ctrlplugin") {
 			plugin = "spec.controllerPlugin"
 		}
@@ -50,7 +51,7 @@ func fieldsOf(labels map[string]string) fields {
 		}
 	case labels[names.DeviceSetLabel] != "":
 		result := fieldsOf(map[string]string{"app": labels["app"]})
-		of := " of the device set " + labels[names.DeviceSetLabel]
+		of := " of the device set " + advice.Name(labels[names.DeviceSetLabel])
 		result.placement = "the placement and StorageClass" + of
 		if app == "osd" {
 			result.resources = "the resources" + of
@@ -89,11 +90,11 @@ func fieldsOf(labels map[string]string) fields {
 			image:     "the image" + of,
 		}
 	}
-	return clusterFields(app, app)
+	return clusterFields(advice.Name(app), advice.Name(app))
 }
 
 // clusterFields returns the fields of a CephCluster for a pod that has resourcesKey in spec.resources, and key in the other maps.
-func clusterFields(key, resourcesKey string) fields {
+func clusterFields(key, resourcesKey advice.Text) fields {
 	return fields{
 		placement: "spec.placement." + key,
 		resources: "spec.resources." + resourcesKey,
@@ -105,15 +106,16 @@ func clusterFields(key, resourcesKey string) fields {
 
 // childFields returns the fields of the child resource that runs a daemon.
 func childFields(daemon names.Daemon, labels map[string]string) fields {
-	of := " of the " + daemon.OwnerKind
+	of := advice.Format(" of the %s", daemon.OwnerKind)
 	if daemon.OwnerLabel != "" {
-		of = " of " + daemon.OwnerKind + " " + labels[daemon.OwnerLabel]
+		of = advice.Format(" of %s %s", daemon.OwnerKind, labels[daemon.OwnerLabel])
 	}
+	spec := advice.Text(daemon.Spec)
 
 	result := fields{
-		placement: daemon.Spec + ".placement" + of,
-		resources: daemon.Spec + ".resources" + of,
-		metadata:  daemon.Spec + of,
+		placement: spec + ".placement" + of,
+		resources: spec + ".resources" + of,
+		metadata:  spec + of,
 		probes:    "the daemon's log",
 		image:     cephImage,
 	}
@@ -122,10 +124,10 @@ func childFields(daemon names.Daemon, labels map[string]string) fields {
 		result.metadata = "the spec" + of
 	}
 	if daemon.Probes != "" {
-		result.probes = daemon.Probes + of
+		result.probes = advice.Text(daemon.Probes) + of
 	}
 	if daemon.OwnImage {
-		result.image = daemon.Spec + ".image" + of
+		result.image = spec + ".image" + of
 	}
 	return result
 }
@@ -133,8 +135,10 @@ func childFields(daemon names.Daemon, labels map[string]string) fields {
 // Diagnosis is why a pod does not run. The zero value means that nothing is known to be wrong.
 type Diagnosis struct {
 	Pod string
-	// Problem continues a sentence that starts with the pod. Remedy may be empty.
-	Problem, Remedy string
+	// Problem continues a sentence that starts with the pod.
+	Problem string
+	// Remedy is empty unless the cause is known.
+	Remedy advice.Remedy
 	// Crashed names the container that has exited with an error of its own, if that is the problem.
 	Crashed string
 
@@ -142,16 +146,19 @@ type Diagnosis struct {
 	Explained bool
 }
 
-// String returns the diagnosis as a message, or "".
-func (d Diagnosis) String() string {
+// ReasonPodNotRunning is the reason of the problems of this package. They have no severity, which depends on what the pod is for.
+const ReasonPodNotRunning = "PodNotRunning"
+
+// AsProblem returns the diagnosis as a problem, or nil if nothing is known to be wrong.
+func (d Diagnosis) AsProblem() *cephv1.Problem {
 	if d.Problem == "" {
-		return ""
+		return nil
 	}
-	return cephv1.WithHint("pod "+d.Pod+" "+d.Problem, d.Remedy)
+	return &cephv1.Problem{Reason: ReasonPodNotRunning, Message: "pod " + d.Pod + " " + d.Problem, Remedy: d.Remedy}
 }
 
-// Pod returns the result of Inspect as a message, or "" if nothing is known to be wrong.
-func Pod(p *corev1.Pod) string { return Inspect(p).String() }
+// Pod returns the result of Inspect as a problem, or nil if nothing is known to be wrong.
+func Pod(p *corev1.Pod) *cephv1.Problem { return Inspect(p).AsProblem() }
 
 // Inspect explains why a pod is unschedulable, evicted, or has a container that does not run.
 func Inspect(pod *corev1.Pod) Diagnosis {
@@ -166,7 +173,7 @@ func Inspect(pod *corev1.Pod) Diagnosis {
 
 	if pod.Status.Phase == corev1.PodFailed && pod.Status.Reason != "" {
 		problem := fmt.Sprintf("was stopped by node %s: %s: %s", pod.Spec.NodeName, pod.Status.Reason, clean(pod.Status.Message))
-		return Diagnosis{Pod: pod.Name, Problem: problem, Remedy: "check the node and " + fieldsOf(pod.Labels).resources}
+		return Diagnosis{Pod: pod.Name, Problem: problem, Remedy: do("check the node and " + fieldsOf(pod.Labels).resources)}
 	}
 
 	for _, list := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, mainFirst(pod)} {
@@ -179,7 +186,7 @@ func Inspect(pod *corev1.Pod) Diagnosis {
 
 	if LostSandbox(pod) {
 		problem := "lost its sandbox while it started, probably because node " + pod.Spec.NodeName + " restarted"
-		return Diagnosis{Pod: pod.Name, Problem: problem, Remedy: "delete the pod"}
+		return Diagnosis{Pod: pod.Name, Problem: problem, Remedy: do("delete the pod").Kubectl(pod.Namespace, "delete pod %s", pod.Name)}
 	}
 	return Diagnosis{}
 }
@@ -219,7 +226,7 @@ func explainUnschedulable(pod *corev1.Pod, message string) Diagnosis {
 	if nodesAreTaken && !pinned && strings.Contains(cause, "were unschedulable") {
 		remedy = uncordon + ", or " + remedy
 	}
-	return Diagnosis{Pod: pod.Name, Problem: "is unschedulable: " + clean(cause), Remedy: remedy}
+	return Diagnosis{Pod: pod.Name, Problem: "is unschedulable: " + clean(cause), Remedy: do(remedy)}
 }
 
 // mainFirst returns the statuses of a pod's containers, beginning with the first of its spec. The kubelet sorts them
@@ -237,9 +244,9 @@ func mainFirst(p *corev1.Pod) []corev1.ContainerStatus {
 	return slices.Concat(statuses[i:i+1], statuses[:i], statuses[i+1:])
 }
 
-// ReleaseVolumes returns the instruction that tells the user how to make Kubernetes detach the volumes of an unreachable node.
-func ReleaseVolumes(node string) string {
-	return "make sure that the machine is off, then run kubectl taint node " + node + " " + corev1.TaintNodeOutOfService + "=nodeshutdown:NoExecute"
+// ReleaseVolumes says how to make Kubernetes detach the volumes of an unreachable node.
+func ReleaseVolumes(node string) advice.Remedy {
+	return do("make sure that the machine is off, then run").Command("kubectl taint node %s "+corev1.TaintNodeOutOfService+"=nodeshutdown:NoExecute", node)
 }
 
 // LostSandbox reports whether a pod with restartPolicy Never lost its sandbox after one container had ended and before the
@@ -348,12 +355,12 @@ func explainEnd(pod *corev1.Pod, container string, end *corev1.ContainerStateTer
 	case end.Reason == "Unknown": // the node restarted
 		return Diagnosis{}
 	case end.Reason == "OOMKilled":
-		return Diagnosis{Pod: pod.Name, Problem: "ran out of memory in container " + container, Remedy: "raise the memory in " + spec.resources}
+		return Diagnosis{Pod: pod.Name, Problem: "ran out of memory in container " + container, Remedy: do("raise the memory in " + spec.resources)}
 	case end.ExitCode == 0, end.ExitCode == exitSIGKILL, end.ExitCode == exitSIGTERM:
 		return Diagnosis{
 			Pod:     pod.Name,
 			Problem: fmt.Sprintf("stopped in container %s with exit code %d, probably because a probe failed or memory ran out", container, end.ExitCode),
-			Remedy:  "check " + spec.probes + ", and " + spec.resources,
+			Remedy:  do("check " + spec.probes + ", and " + spec.resources),
 		}
 	}
 
@@ -365,23 +372,23 @@ func explainEnd(pod *corev1.Pod, container string, end *corev1.ContainerStateTer
 }
 
 // explainStartFailure explains a container that the kubelet cannot create. image is the field that sets its image.
-func explainStartFailure(p *corev1.Pod, container string, waiting *corev1.ContainerStateWaiting, image string) Diagnosis {
+func explainStartFailure(p *corev1.Pod, container string, waiting *corev1.ContainerStateWaiting, image advice.Text) Diagnosis {
 	diagnosis := Diagnosis{Pod: p.Name}
 	diagnosis.Problem = strings.TrimSuffix("cannot start container "+container+": "+waiting.Reason+": "+clean(waiting.Message), ": ")
 	if cause, remedy := Exit(p, container, waiting.Message); cause != "" {
 		diagnosis.Problem = "cannot start container " + container + ", because " + cause
 		diagnosis.Remedy = remedy
 	} else if strings.Contains(waiting.Reason, "Image") {
-		diagnosis.Remedy = "check " + image + " and the ServiceAccount's imagePullSecrets"
+		diagnosis.Remedy = do("check " + image + " and the ServiceAccount's imagePullSecrets")
 	}
 	return diagnosis
 }
 
 // explainKnownCrash explains a container that has exited with an error of its own. It returns "" if the cause is unknown.
-func explainKnownCrash(pod *corev1.Pod, container string, end *corev1.ContainerStateTerminated) (problem, remedy string) {
+func explainKnownCrash(pod *corev1.Pod, container string, end *corev1.ContainerStateTerminated) (problem string, remedy advice.Remedy) {
 	if monmap.Corrupt(end.Message) {
 		return "cannot open the mon's store, which is corrupt",
-			"check the disk of node " + pod.Spec.NodeName + "; if the other mons have quorum, the operator sets the store aside and rebuilds it"
+			advice.Do("check the disk of node %s; if the other mons have quorum, the operator sets the store aside and rebuilds it", pod.Spec.NodeName)
 	}
 
 	problem, remedy = BindFailure(pod, container, end.Message)
@@ -397,9 +404,9 @@ func explainKnownCrash(pod *corev1.Pod, container string, end *corev1.ContainerS
 
 	if container == "osd" && end.ExitCode == exitSIGABRT && memoryLimitTooLow(pod) {
 		return "cannot start, because Ceph aborts with a memory limit below " + leastOSDMemory,
-			"raise the memory limit in " + fieldsOf(pod.Labels).resources + "; 4Gi is usual"
+			do("raise the memory limit in " + fieldsOf(pod.Labels).resources + "; 4Gi is usual")
 	}
-	return "", ""
+	return "", nil
 }
 
 func failedIn(container string, end *corev1.ContainerStateTerminated) string {
@@ -407,7 +414,7 @@ func failedIn(container string, end *corev1.ContainerStateTerminated) string {
 }
 
 // describeCrash quotes the log of a crash whose cause is unknown. image is the field that sets the container's image.
-func describeCrash(pod *corev1.Pod, container string, end *corev1.ContainerStateTerminated, image string) (problem, remedy string) {
+func describeCrash(pod *corev1.Pod, container string, end *corev1.ContainerStateTerminated, image advice.Text) (problem string, remedy advice.Remedy) {
 	failed := failedIn(container, end)
 	problem = strings.TrimSuffix(failed+": "+errorLine(end.Message), ": ")
 
@@ -415,15 +422,15 @@ func describeCrash(pod *corev1.Pod, container string, end *corev1.ContainerState
 	signal := map[int32]string{exitSIGABRT: "an abort", exitSIGSEGV: "a segmentation fault"}[end.ExitCode]
 	switch {
 	case container == "activate":
-		remedy = expandForPod(pod, container, "reattach the OSD's disk to node {node}; "+replaceDisk)
+		remedy = expandForPod(pod, container, do("reattach the OSD's disk to node {node}").And(replaceDisk))
 	case isDaemon && signal != "":
 		if !errorWord.MatchString(end.Message) { // Ceph's dump of recent events has displaced the cause
 			problem = failed + ", " + signal
 		}
-		remedy = "undo the last change of " + image + " or of Ceph's settings, unless it was an upgrade to another release; " +
-			"otherwise look for a patch release that fixes the crash, whose report this lists: kubectl castellan ceph crash ls-new"
+		remedy = do("undo the last change of "+image+" or of Ceph's settings, unless it was an upgrade to another release").
+			Then("otherwise look for a patch release that fixes the crash, whose report this lists").Plugin(pod.Namespace, "ceph crash ls-new")
 	case end.Reason == "StartError":
-		remedy = "check " + image
+		remedy = do("check " + image)
 	}
 	return problem, remedy
 }
@@ -440,18 +447,18 @@ func memoryLimitTooLow(p *corev1.Pod) bool {
 }
 
 // Deployment explains why a Deployment has no running pod. pods may include unrelated ones.
-func Deployment(d *appsv1.Deployment, pods []corev1.Pod) string {
+func Deployment(d *appsv1.Deployment, pods []corev1.Pod) *cephv1.Problem {
 	for _, c := range d.Status.Conditions {
 		if c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
-			return Denied("the pod of Deployment "+d.Name, d.Spec.Template.Labels, c.Message)
+			return new(Denied("the pod of Deployment "+d.Name, d.Spec.Template.Labels, c.Message))
 		}
 	}
 
 	if d.Spec.Selector == nil {
-		return ""
+		return nil
 	}
 	selector := labels.SelectorFromValidatedSet(d.Spec.Selector.MatchLabels)
-	return inspectNewest(pods, func(p *corev1.Pod) bool { return selector.Matches(labels.Set(p.Labels)) }).String()
+	return inspectNewest(pods, func(p *corev1.Pod) bool { return selector.Matches(labels.Set(p.Labels)) }).AsProblem()
 }
 
 // Job explains why a Job's latest pod does not run. pods may include unrelated ones. A denied pod
@@ -486,35 +493,38 @@ func isNewer(a, b *corev1.Pod) bool {
 }
 
 // Event explains the failures that Kubernetes reports only as an event on a Job or a pod.
-func Event(e *corev1.Event, podLabels map[string]string) string {
+func Event(e *corev1.Event, podLabels map[string]string) *cephv1.Problem {
+	diagnosis := Diagnosis{Pod: e.InvolvedObject.Name}
 	switch e.Reason {
 	case "FailedCreate":
-		return Denied("the pod of "+e.InvolvedObject.Kind+" "+e.InvolvedObject.Name, podLabels, e.Message)
+		return new(Denied("the pod of "+e.InvolvedObject.Kind+" "+e.InvolvedObject.Name, podLabels, e.Message))
 	case "FailedMount", "FailedAttachVolume":
-		return cephv1.WithHint("pod "+e.InvolvedObject.Name+" cannot mount a volume: "+clean(e.Message), "for a host path, check spec.dataDirHostPath")
+		diagnosis.Problem = "cannot mount a volume: " + clean(e.Message)
+		diagnosis.Remedy = do("for a host path, check spec.dataDirHostPath")
 	case "FailedCreatePodSandBox":
-		return cephv1.WithHint("pod "+e.InvolvedObject.Name+" cannot be set up: "+clean(e.Message), "check the node's network plugin and spec.network")
+		diagnosis.Problem = "cannot be set up: " + clean(e.Message)
+		diagnosis.Remedy = do("check the node's network plugin and spec.network")
 	}
-	return ""
+	return diagnosis.AsProblem()
 }
 
 // Denied explains the API server's refusal to create the pod that subject describes.
-func Denied(subject string, podLabels map[string]string, refusal string) string {
+func Denied(subject string, podLabels map[string]string, refusal string) cephv1.Problem {
 	if _, cause, ok := strings.Cut(refusal, "is forbidden: "); ok {
 		refusal = cause // without the generated pod name
 	}
 
 	spec := fieldsOf(podLabels)
-	remedy := "check " + spec.metadata
+	remedy := do("check " + spec.metadata)
 	switch {
 	case strings.Contains(refusal, "PodSecurity"):
-		remedy = "label the namespace pod-security.kubernetes.io/enforce=privileged"
+		remedy = do("label the namespace pod-security.kubernetes.io/enforce=privileged")
 	case strings.Contains(refusal, "quota"), strings.Contains(refusal, "usage per"):
-		remedy = "check " + spec.resources + " against the namespace's ResourceQuota and LimitRange"
+		remedy = do("check " + spec.resources + " against the namespace's ResourceQuota and LimitRange")
 	case strings.Contains(refusal, "serviceaccount"):
-		remedy = "create the ServiceAccounts in this namespace: see " + names.DocsURL + "guides/operator.md#manage-other-namespaces"
+		remedy = do("create the ServiceAccounts in this namespace").Guide("guides/operator.md#manage-other-namespaces")
 	}
-	return cephv1.WithHint(subject+" was denied: "+clean(refusal), remedy)
+	return cephv1.Problem{Reason: ReasonPodNotRunning, Message: subject + " was denied: " + clean(refusal), Remedy: remedy}
 }
 
 var (

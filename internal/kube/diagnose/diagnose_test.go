@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -26,6 +28,14 @@ func ended(code int32, reason, log string) corev1.PodStatus {
 func waiting(reason, message string) corev1.PodStatus {
 	state := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}
 	return corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "c", State: state}}}
+}
+
+// text returns a problem with its remedy, or "" for nil.
+func text(problem *cephv1.Problem) string {
+	if problem == nil {
+		return ""
+	}
+	return problem.String()
 }
 
 func TestPod(t *testing.T) {
@@ -107,7 +117,7 @@ func TestPod(t *testing.T) {
 		},
 	} {
 		labels := map[string]string{"app": "rook-ceph-" + c.app, "ceph_daemon_type": c.app}
-		got := Pod(&corev1.Pod{Name: "p", Labels: labels, Status: c.status})
+		got := text(Pod(&corev1.Pod{Name: "p", Labels: labels, Status: c.status}))
 		if !regexp.MustCompile(c.want).MatchString(got) {
 			t.Errorf("%s: the diagnosis is %q, want it to match %s", c.app, got, c.want)
 		}
@@ -139,7 +149,7 @@ F0101 11:17:02.118301    4711 driver.go:171] modprobe of kernel module "rbd" fai
 				Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{sidecar, driver}},
 			}
 
-			if got := Pod(pod); !regexp.MustCompile(c.want).MatchString(got) {
+			if got := text(Pod(pod)); !regexp.MustCompile(c.want).MatchString(got) {
 				t.Errorf("the diagnosis is %q, want it to match %s", got, c.want)
 			}
 		})
@@ -154,16 +164,16 @@ func TestDeployment(t *testing.T) {
 	crashed := corev1.Pod{ObjectMeta: meta, Status: ended(1, "Error", "")}
 	successor := corev1.Pod{ObjectMeta: meta}
 	successor.CreationTimestamp = metav1.Unix(1, 0)
-	if Deployment(d, []corev1.Pod{crashed}) == "" {
+	if Deployment(d, []corev1.Pod{crashed}) == nil {
 		t.Error("a crashed pod gives no diagnosis, want one")
 	}
-	if got := Deployment(d, []corev1.Pod{crashed, successor}); got != "" {
+	if got := Deployment(d, []corev1.Pod{crashed, successor}); got != nil {
 		t.Errorf("the diagnosis is %q, want none once the crashed pod has a successor", got)
 	}
 
 	// A pod that the API server denies shows only in the Deployment's condition.
 	d.Status.Conditions = []appsv1.DeploymentCondition{{Type: appsv1.DeploymentReplicaFailure, Status: "True", Message: `pods "x-1" is forbidden: exceeded quota`}}
-	if got := Deployment(d, nil); !strings.Contains(got, "denied: exceeded quota (remedy: check spec.resources.mgr") {
+	if got := text(Deployment(d, nil)); !strings.Contains(got, "denied: exceeded quota (remedy: check spec.resources.mgr") {
 		t.Errorf("the diagnosis is %q, want it to name the quota and spec.resources.mgr", got)
 	}
 }
@@ -210,7 +220,7 @@ func TestHostPort(t *testing.T) {
 		p.Status.HostIP = "10.0.0.1"
 		cached.Strip(p) // the diagnosis must work with what the cache keeps of a pod
 
-		if got := Pod(p); !regexp.MustCompile(c.want).MatchString(got) {
+		if got := text(Pod(p)); !regexp.MustCompile(c.want).MatchString(got) {
 			t.Errorf("%s: the diagnosis is %q, want it to match %s", c.app, got, c.want)
 		}
 	}
@@ -251,8 +261,24 @@ func TestOSDThatAbortsWithTooLittleMemoryNamesItsLimit(t *testing.T) {
 		p.Spec.Containers = []corev1.Container{{Name: "osd"}}
 		p.Spec.Containers[0].Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(limit)}
 
-		if got := Inspect(p).Remedy; !strings.Contains(got, want) {
+		if got := Inspect(p).Remedy.String(); !strings.Contains(got, want) {
 			t.Errorf("with a limit of %s, the remedy is %q, want it to contain %q", limit, got, want)
+		}
+	}
+}
+
+// Ceph logs that it cannot open the superblock after every failure to open the disk, and EPERM after several. Neither line
+// establishes a cause, so neither may lead to a remedy.
+func TestAmbiguousLinesGetNoRemedy(t *testing.T) {
+	const superblock = "\n -1  ** ERROR: unable to open OSD superblock on /var/lib/ceph/osd/ceph-0: (2) No such file or directory"
+
+	for log, want := range map[string]string{
+		"-1 bdev(/var/lib/ceph/osd/ceph-0/block) open open got: (16) Device or resource busy" + superblock: "its disk is still in use",
+		"-1 bdev(/var/lib/ceph/osd/ceph-0/block) open stat got: (1) Operation not permitted" + superblock:  "No such file or directory",
+	} {
+		pod := &corev1.Pod{Labels: map[string]string{"app": "rook-ceph-osd", "ceph_daemon_type": "osd"}, Status: ended(1, "Error", log)}
+		if got := Inspect(pod); len(got.Remedy) > 0 || !strings.Contains(got.Problem, want) {
+			t.Errorf("the diagnosis is %q, want %q and no remedy", got.AsProblem(), want)
 		}
 	}
 }

@@ -130,7 +130,8 @@ func TestVolumeMessages(t *testing.T) {
 			v.PV = "PV"
 		}
 
-		cause, remedy := v.Explain(message)
+		cause, steps := v.Explain(message)
+		remedy := steps.String()
 		if cause == "" || remedy == "" || regexp.MustCompile(`\{[a-z ]+\}`).MatchString(cause+remedy) {
 			t.Errorf("Explain(%q) = %q, %q, want a cause and a remedy without placeholders", message, cause, remedy)
 		}
@@ -179,10 +180,10 @@ func TestExits(t *testing.T) {
 		d := Inspect(p)
 		_, explained, _ := strings.Cut(d.Problem, ", because ")
 		cause, _, _ := strings.Cut(explained, ": ")
-		if cause == "" || d.Remedy == "" || strings.Contains(d.Remedy, "{") || strings.Contains(d.Problem, "2027-") || strings.Contains(d.Problem, "0x") {
-			t.Errorf("%s: the diagnosis is %q, want a cause and a remedy, without placeholders, times and addresses", line, d)
+		if cause == "" || strings.Contains(d.Remedy.String(), "{") || strings.Contains(d.Problem, "2027-") || strings.Contains(d.Problem, "0x") {
+			t.Errorf("%s: the diagnosis is %q, want a cause, without placeholders, times and addresses", line, d.AsProblem())
 		}
-		table.add(cmp.Or(marked(log), "Nothing, and the exit code is "+code), program, cause, d.Remedy)
+		table.add(cmp.Or(marked(log), "Nothing, and the exit code is "+code), program, cause, d.Remedy.String())
 	}
 
 	page := "\n| The log contains | Example | Cause | Remedy |\n|---|---|---|---|\n" + table.rows()
@@ -258,7 +259,7 @@ func TestParameters(t *testing.T) {
 		for _, d := range p.drivers {
 			drivers = append(drivers, string(d))
 		}
-		page.WriteString(guide.Row("`"+p.name+"`", strings.Join(drivers, ", "), p.expected))
+		page.WriteString(guide.Row("`"+p.name+"`", strings.Join(drivers, ", "), string(p.expected)))
 	}
 	guide.Failures.Generated(t, "parameters", page.String(), *update)
 }

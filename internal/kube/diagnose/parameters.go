@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 )
 
 // parameters are the parameters of a StorageClass, by name.
@@ -25,7 +26,7 @@ type parameter struct {
 	// valid checks a value that is set. nil accepts any value but "".
 	valid func(value string, all parameters) bool
 	// expected describes the valid values. It continues the phrase "set it to".
-	expected string
+	expected advice.Text
 }
 
 var (
@@ -69,8 +70,9 @@ var reservedParameter = regexp.MustCompile(`/(fstype|((provisioner|controller-(p
 
 // BadParameter is a parameter of a StorageClass that its driver refuses.
 type BadParameter struct {
-	// Remedy has names in braces, so pass it to Volume.Expand.
-	Name, Problem, Remedy string
+	Name, Problem string
+	// Remedy has names in braces, so pass it to Volume.Fill.
+	Remedy advice.Remedy
 }
 
 // Parameters returns the parameters of a StorageClass that are missing or invalid. It does not check what they refer to.
@@ -82,7 +84,7 @@ func Parameters(driver csiv1.DriverType, all parameters) (bad []BadParameter) {
 			valid = rule.valid(value, all)
 		}
 
-		remedy := "set " + rule.name + " to " + rule.expected + ", {where}"
+		remedy := advice.Do("set %s to %s, {where}", rule.name, rule.expected)
 		switch {
 		case !slices.Contains(rule.drivers, driver): // the rule is for other drivers
 		case !isSet && rule.required != nil && rule.required(all):
@@ -94,7 +96,7 @@ func Parameters(driver csiv1.DriverType, all parameters) (bad []BadParameter) {
 
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if strings.HasPrefix(name, "csi.storage.k8s.io/") && !reservedParameter.MatchString(name) {
-			bad = append(bad, BadParameter{name, "is unknown to the provisioner", "correct its spelling, or leave it out, {where}"})
+			bad = append(bad, BadParameter{name, "is unknown to the provisioner", do("correct its spelling, or leave it out, {where}")})
 		}
 	}
 	return bad

@@ -5,7 +5,8 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/advice"
-	"github.com/castellan-storage/castellan/internal/ceph/health"
+	"github.com/castellan-storage/castellan/internal/health"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Volume holds the names that the causes and remedies for one volume refer to. A field that is empty, or not a valid
@@ -16,6 +17,8 @@ type Volume struct {
 	PV, Class string
 	// Driver is the name of a Ceph CSI driver, or "" for any other volume.
 	Driver, DriverNamespace string
+	// Cluster is the namespace of the CephCluster.
+	Cluster string
 	// External means that the volume is in an external cluster, which only its provider can change.
 	External bool
 }
@@ -25,60 +28,62 @@ func (v Volume) Expand(text string) string {
 	// Kubernetes lets nobody edit the parameters of a class or volume, and each volume has its own copy of them.
 	where := "in a new StorageClass {class} that replaces the present one"
 	if v.PV != "" {
-		where = "in PersistentVolume {pv} as in " + ChangeVolume + ", and in its StorageClass for future volumes"
+		where = "in PersistentVolume {pv} as in " + names.DocsURL + ChangeVolume + " and in its StorageClass for future volumes"
 	}
-	controller := "deployment/{driver}-ctrlplugin"
-	text = strings.NewReplacer(
-		"{where}", where,
-		"{restart controller}", "kubectl -n {driver namespace} rollout restart "+controller,
-		"{controller log}", "kubectl -n {driver namespace} logs "+controller+" --all-pods --all-containers --tail=50",
-		"{restart node plugin}", "kubectl -n {driver namespace} delete pod -l app={driver}-nodeplugin --field-selector=spec.nodeName={node}",
-	).Replace(text)
+	text = strings.ReplaceAll(text, "{where}", where)
 
 	return strings.NewReplacer(
 		"{namespace}", nameOr(v.Namespace, "NAMESPACE"), "{pvc}", nameOr(v.PVC, "PVC"), "{pod}", nameOr(v.Pod, "POD"), "{node}", nameOr(v.Node, "NODE"),
-		"{pv}", nameOr(v.PV, "PV"), "{class}", nameOr(v.Class, "CLASS"),
+		"{pv}", nameOr(v.PV, "PV"), "{class}", nameOr(v.Class, "CLASS"), "{cluster}", nameOr(v.Cluster, "CLUSTER_NAMESPACE"),
 		"{driver}", nameOr(v.Driver, "DRIVER"), "{driver namespace}", nameOr(v.DriverNamespace, "DRIVER_NAMESPACE"),
 	).Replace(text)
 }
+
+// Fill applies Expand to each step of a remedy.
+func (v Volume) Fill(remedy advice.Remedy) advice.Remedy { return remedy.Fill(v.Expand) }
 
 func nameOr(value string, placeholder advice.Text) string {
 	return string(advice.NameOr(value, placeholder))
 }
 
 // Explain returns the cause and the remedy for a message of Kubernetes, a CSI sidecar or ceph-csi, such as that of an
-// event. Both are "" if the message is unknown. No part of the message gets into them.
-func (v Volume) Explain(message string) (cause, remedy string) {
+// event. The cause is "" if the message is unknown. No part of the message gets into them.
+func (v Volume) Explain(message string) (cause string, remedy advice.Remedy) {
 	row := firstMatch(kubernetesFailures, message)
 	if row == nil && v.Driver != "" {
 		row = firstMatch(driverFailures, message)
 	}
 	if row == nil {
-		return "", ""
+		return "", nil
 	}
 
-	if v.External && row.externalRemedy != "" {
-		return v.Expand(row.cause), v.Expand(row.externalRemedy)
+	if v.External && row.externalRemedy != nil {
+		return v.Expand(row.cause), v.Fill(row.externalRemedy)
 	}
-	return v.Expand(row.cause), v.Expand(row.remedy)
+	return v.Expand(row.cause), v.Fill(row.remedy)
 }
 
 // failure is a known kind of error message, with its explanation. docs/reference/failures.md has an example of each.
 type failure struct {
-	pattern       *regexp.Regexp
-	cause, remedy string
+	pattern *regexp.Regexp
+	cause   string
+	// remedy is nil if the cause ends by itself, or is not certain.
+	remedy advice.Remedy
 	// externalRemedy, if set, replaces remedy for a volume of an external cluster.
-	externalRemedy string
+	externalRemedy advice.Remedy
 }
 
 // ifExternal returns the failure with a request to the provider's administrator as its remedy for external clusters.
-func (f failure) ifExternal(request string) failure {
-	f.externalRemedy = "ask the provider's administrator to " + request
+func (f failure) ifExternal(request advice.Text) failure {
+	f.externalRemedy = do("ask the provider's administrator to " + request)
 	return f
 }
 
+// do begins the remedy of a row.
+func do(text advice.Text) advice.Remedy { return advice.Do(text) }
+
 // when returns a failure. Its pattern also matches across lines, because many messages quote the output of a program.
-func when(pattern, cause, remedy string) failure {
+func when(pattern, cause string, remedy advice.Remedy) failure {
 	return failure{pattern: regexp.MustCompile("(?s)" + pattern), cause: cause, remedy: remedy}
 }
 
@@ -92,313 +97,28 @@ func firstMatch(table []failure, message string) *failure {
 	return nil
 }
 
-// Texts that callers also use when they find the problem in an object's state, without an error message. Pass them to Volume.Expand.
 const (
 	// ChangeVolume is the guide to replacing a PersistentVolume object without touching its data.
-	ChangeVolume = "docs/operations/troubleshooting.md#change-an-existing-volume"
+	ChangeVolume = "operations/troubleshooting.md#change-an-existing-volume"
 
-	// RegisterRemedy is for a node plugin that runs, and that the kubelet does not know.
-	RegisterRemedy = "set spec.nodePlugin.kubeletDirPath of Driver {driver} to the --root-dir of the nodes' kubelets, " +
-		"such as /var/lib/k0s/kubelet; if it is right, restart the kubelet"
-	// ControllerHangsRemedy is for a request to which the controller plugin gives no answer.
-	ControllerHangsRemedy = "let the driver's controller pods reach " + cephPorts + "; then end their hung requests: {restart controller}"
+	reclaimSpace = "guides/reclaim-space.md"
+	cephPorts    = "the mons on " + health.MonPorts + " and the OSDs on " + health.OSDPorts + ", through firewalls and NetworkPolicies"
 
-	cephPorts = "the mons on " + health.MonPorts + " and the OSDs on " + health.OSDPorts + ", through firewalls and NetworkPolicies"
-	// A restart of the node plugin ends the processes that serve such mounts.
-	restartNodePlugin = "restart the node plugin, which breaks the node's ceph-fuse and rbd-nbd mounts, if it has any: {restart node plugin}"
+	editVolume        = "kubectl edit pv {pv}"
+	podLog            = "kubectl -n {namespace} logs {pod} --all-containers"
+	restartController = "kubectl -n {driver namespace} rollout restart deployment/{driver}-ctrlplugin"
+	// ControllerLog is the command that shows the log of a driver's controller plugin.
+	ControllerLog = "kubectl -n {driver namespace} logs deployment/{driver}-ctrlplugin --all-pods --all-containers --tail=50"
 )
 
-// onNode is the start of the patterns that match only the kubelet's messages, and not those of the driver's controller.
-const onNode = `(?:MountVolume|MapVolume|NodeExpand|Unable to attach or mount).*`
-
-// kubernetesFailures are the messages that mean the same for every driver. They come from the source of Kubernetes 1.36
-// and of the CSI sidecars.
-var kubernetesFailures = []failure{
-	// Provisioning, clones and restores
-	when(`system:serviceaccount:.*cannot get resource "secrets"`,
-		"the driver may not read a Secret",
-		"in the chart ceph-csi-drivers, add the Secret to rbac.nodeSecrets if it is in the drivers' namespace, "+
-			"and otherwise its namespace to rbac.secretNamespaces: see docs/guides/csi-drivers.md#permissions"),
-	when(`invalid tokens: |resolved to .* which is not a valid`,
-		"a variable in the name of a Secret cannot be resolved for this PVC",
-		"give the PVC the annotation that the name refers to, or use a fixed name {where}"),
-	when(`claim Selector is not supported`,
-		"a PVC with a selector gets no new volume, and no existing one matches",
-		"label the PersistentVolume that it is meant for, or recreate the PVC without spec.selector"),
-	when(`no topology key found|no available topology found|is not in allowed topologies|is not in requisite|topologyKeys .* were not found|`+
-		`none of the topology constrained pools matched`,
-		"no node has the topology that the StorageClass asks for",
-		"label the nodes, list those labels in spec.nodePlugin.topology.domainLabels of the Driver, "+
-			"and use the same values in allowedTopologies and topologyConstrainedPools of StorageClass {class}"),
-	when(`is less than the size \d+ for the source snapshot|must be greater than or equal in size|is smaller than source volume size`,
-		"the PVC is smaller than its source",
-		"recreate PVC {pvc}, which has no data yet, with at least the size of its source"),
-	when(`must have the same volume mode|modifies the mode of the source volume`,
-		"the PVC has another volumeMode than its source",
-		"recreate PVC {pvc}, which has no data yet, with the volumeMode of its source"),
-	when(`claim in dataSource not bound or invalid|is not handled by CSI driver of StorageClass`,
-		"the source belongs to another driver, or has lost its volume",
-		"recreate PVC {pvc} with a StorageClass of the source's driver; between RBD and CephFS, copy the files with a pod instead"),
-	when(`CrossNamespaceVolumeDataSource feature is disabled|ReferenceGrant`,
-		"the source is in another namespace",
-		"create the PVC in the namespace of its source, and remove the namespace from spec.dataSourceRef"),
-	when(`UnrecognizedDataSourceKind|does not match any registered VolumePopulator`,
-		"nothing fills volumes from this kind of source",
-		"install the populator for that kind, or recreate PVC {pvc} with a VolumeSnapshot or PVC as its source"),
-	when(`VAC .* (does not exist|referenced in PVC is for driver)|does not support VolumeAttributesClass`,
-		"the PVC's VolumeAttributesClass is missing, or does not fit the driver",
-		"create that class for the volume's driver, or set spec.volumeAttributesClassName of PVC {pvc} back"),
-
-	// Scheduling
-	when(`didn't match PersistentVolume's node affinity|volume node affinity conflict|no available volume zone|NodeAffinity check failed`,
-		"the volume is bound to nodes on which the pod cannot run",
-		"let the pod run on a node that spec.nodeAffinity of its PersistentVolume allows; for future volumes, use volumeBindingMode WaitForFirstConsumer"),
-	when(`didn't find available persistent volumes to bind|did not have enough free storage`,
-		"the StorageClass offers no volume on the nodes on which the pod can run",
-		"let the pod run on a node that allowedTopologies of StorageClass {class} includes, or add a PersistentVolume to a class without a provisioner"),
-	when(`exceed max volume count`,
-		"the nodes have as many volumes of this driver as they take",
-		"add a node, or move pods with volumes to other nodes"),
-	when(`ephemeral volume .*(was not created for pod|is not owner)`,
-		"another PVC has the name of the pod's ephemeral volume",
-		"rename the volume in the pod's template; the other PVC may hold data"),
-	when(`error processing PVC \S+ PVC is not bound`,
-		"the pod has bypassed the scheduler, which a class with WaitForFirstConsumer waits for",
-		"choose the node with a nodeSelector instead of nodeName in the pod's template"),
-	when(`exceeded quota: `,
-		"the namespace's ResourceQuota is used up",
-		"raise the quota: kubectl -n {namespace} edit resourcequota"),
-
-	// Attaching and mounting
-	when(`Multi-Attach error`,
-		"the volume is ReadWriteOnce, and is still attached to another node",
-		"stop the pod that uses it there; if none does, Kubernetes detaches it within six minutes"),
-	when(`has volumeMode Block, but is specified in volumeMounts`,
-		"the volume is a raw block device, and the pod mounts it as a directory",
-		"list it under volumeDevices instead of volumeMounts in the pod's template"),
-	when(`has volumeMode Filesystem, but is specified in volumeDevices`,
-		"the volume has a filesystem, and the pod uses it as a device",
-		"list it under volumeMounts instead of volumeDevices in the pod's template"),
-	when(`Setting volume ownership for`,
-		"the kubelet gives every file of the volume to the pod's fsGroup",
-		"wait; to skip that at later starts, set securityContext.fsGroupChangePolicy to OnRootMismatch in the pod's template"),
-	when(`conflicting SELinux labels`,
-		"another pod on the node has mounted the volume with another SELinux label",
-		"give both pods the same securityContext.seLinuxOptions, or set their seLinuxChangePolicy to Recursive"),
-	when(`'fsck' found errors on device|Structure needs cleaning|can't read superblock`,
-		"the filesystem in the volume is damaged",
-		"take a VolumeSnapshot of PVC {pvc} first; then repair it as in docs/operations/troubleshooting.md#repair-the-filesystem-of-a-volume"),
-	when(`cannot mount unformatted disk`,
-		"the volume has no filesystem yet, and is mounted read-only",
-		"mount it once without readOnly, which formats it"),
-	when(`MountVolume.SetUp failed .*(secret|configmap) "[^"]*" not found`,
-		"the pod mounts a Secret or ConfigMap that does not exist",
-		"create it in namespace {namespace}, or correct its name in the pod's template"),
-	when(`hostPath type check failed|failed to mkdir .*read-only file system`,
-		"a host path of the pod is missing on node {node}, or cannot be created",
-		"create it there, or use a writable one; Ceph's pods get theirs from spec.dataDirHostPath, and the drivers from kubeletDirPath"),
-	when(`Failed to create pod sandbox`,
-		"node {node} cannot give the pod its network",
-		"repair the network plugin's pod on that node; with Multus, check the NetworkAttachmentDefinition and its free addresses"),
-	when(`the NFS server lacks the export`,
-		"the NFS server cannot mount an export, and tries again twice a minute",
-		"restore the export's directory, filesystem or Ceph user, or remove the export; the log has the cause: kubectl -n {namespace} logs {pod} --all-containers"),
-	when(`(Liveness|Readiness|Startup) probe (failed|errored)`,
-		"a probe of the pod fails",
-		"if the program is only slow, give the probe more time; its log shows what it does: kubectl -n {namespace} logs {pod} --all-containers"),
-
-	// Growing and deletion
-	when(`resize2fs: Permission denied to resize filesystem`,
-		"the kernel does not grow this filesystem while it is mounted, usually because it has errors",
-		"stop the pods that use PVC {pvc}, and start them again: the next mount checks the filesystem and grows it"),
-	when(`is still attached to node`,
-		"a node has not released the volume yet",
-		"stop the pod that still uses it; if none does, Kubernetes detaches it within six minutes"),
-
-	// Snapshots
-	when(`cannot find default snapshot class|\d+ default snapshot classes were found|without a snapshot class`,
-		"the snapshot names no class, and its driver has not exactly one default",
-		"annotate one VolumeSnapshotClass of the driver with snapshot.storage.kubernetes.io/is-default-class=true, and no other"),
-	when(`snapshotting non-CSI volumes|cannot find CSI PersistentVolumeSource`,
-		"only volumes of a CSI driver have snapshots",
-		"copy the files into a volume of a Ceph StorageClass instead"),
-	when(`VolumeSnapshotContent is missing|VolumeSnapshotContent .*(not bound to the VolumeSnapshot|is bound to a different snapshot|pre-provisioned)`,
-		"the VolumeSnapshotContent is missing, or belongs to another snapshot",
-		"apply it again from a backup, with this snapshot's name and namespace and no uid in spec.volumeSnapshotRef"),
-}
-
-// driverFailures are the messages about a volume of ceph-csi. They come from its source between v3.12 and v3.13,
-// and from public bug reports for what it quotes from the kernel and from Ceph's programs.
-var driverFailures = []failure{
-	// Registration
-	when(`not found in the list of registered CSI drivers|does not contain driver|staging path .* does not exist on node`,
-		"the kubelet of node {node} does not know the driver, or has another directory than the driver expects",
-		"wait two minutes if the node plugin has just started; otherwise "+RegisterRemedy),
-	when(`csi\.sock: connect: `,
-		"the driver's node plugin on {node} does not answer the kubelet",
-		"wait a minute if it has just been updated; otherwise "+restartNodePlugin),
-
-	// Secrets and keys
-	when(`secrets "[^"]*" not found`,
-		"a Secret that the driver logs in with does not exist",
-		"create it as a copy of the operator's Secret for this driver, whose name begins with rook-csi-"),
-	when(`provided secret is empty|stage secrets cannot be nil or empty|missing (ID|key) field`,
-		"the driver got no Ceph user for this step",
-		"name the operator's Secrets, whose names begin with rook-csi-, {where}"),
-	when(`exit status 12\) occurred while running rbd|failed to add secret|adding ceph secret key to kernel failed|connecting failed: rados: ret=-22`,
-		"the kernel or the driver cannot read the key, which is probably of the type aes256k",
-		"set spec.security.cephx.csi.keyType of the CephCluster to aes, or upgrade to Linux 7.0 and ceph-csi 3.17.1").
-		ifExternal("export keys of the type aes, or upgrade to Linux 7.0 and ceph-csi 3.17.1"),
-	when(`KMS|encryptionPassphrase|encryption passphrase|failed to decrypt DEK|No key available with this passphrase`,
-		"the driver does not get the right passphrase for the encrypted volume",
-		"if the volume has data, restore the original passphrase, without which the data is lost; check the driver's entry for the "+
-			"class's encryptionKMSID, and that it reaches that KMS: see docs/guides/block-storage.md#encrypt-a-volume"),
-	when(`cannot create (un)?encrypted volume from`,
-		"only one of the PVC and its source is encrypted",
-		"recreate PVC {pvc}, which has no data yet, with the StorageClass of its source"),
-
-	// NFS comes before the network and permissions of Ceph, because the errors sound alike.
-	when(`mount\.nfs4?: Failed to resolve server`,
-		"the node plugin cannot resolve the parameter server",
-		"set server to the full name of the NFS server's Service, such as rook-ceph-nfs-my-nfs-a.rook-ceph.svc, {where}"),
-	when(`mount\.nfs4?: (access denied|Operation not permitted)`,
-		"the export does not admit node {node}",
-		"add the node's address to the export's clients with kubectl castellan ceph nfs export apply, and to the parameter clients for future volumes; "+
-			"with secTypes, give the node a Kerberos keytab"),
-	when(`mount\.nfs4?: .*No such file or directory`,
-		"the server does not have the export",
-		"check that clients has the node, and that server leads to the CephNFS of nfsCluster; if so, restart that server's pod, which reads the exports again"),
-	when(`mount\.nfs4?: .*(Protocol not supported|not supported|incorrect mount option)`,
-		"the server or the node refuses the NFS version or a mount option",
-		"use nfsvers=4.1 or later in spec.mountOptions: kubectl edit pv {pv}"),
-	when(`mount\.nfs4?: (Connection|No route|Network is)`,
-		"node {node} does not reach the NFS server",
-		"let the node reach the address of the parameter server on TCP port 2049, through firewalls and NetworkPolicies"),
-	when(`failed to create export`,
-		"the mgr does not create the NFS export",
-		"set nfsCluster to the name of a CephNFS, and check clients and secTypes, {where}"),
-
-	// What the PVC asks for
-	when(`multi node access modes are only supported on rbd|RWX access mode request is only valid`,
-		"a filesystem that several nodes share needs a CephFS class",
-		"use a new PVC with a CephFS class, or with ReadWriteOnce"),
-	when(`block volume not supported`,
-		"a raw block device needs an RBD class",
-		"recreate PVC {pvc} with an RBD class, or with the volumeMode Filesystem"),
-	when(`readOnly accessMode is supported only with content source`,
-		"an empty volume cannot be ReadOnlyMany",
-		"recreate PVC {pvc} with another access mode, or with a snapshot or PVC as its dataSource"),
-	when(`snapshot-backed volume|backingSnapshot`,
-		"a ReadOnlyMany volume from a CephFS snapshot is only a view of that snapshot",
-		"restore the snapshot into a new PVC with ReadWriteMany, which is a full copy"),
-
-	// A failed clone quotes the error that has ended it.
-	when(`clone from snapshot failed`,
-		"the copy of the source has failed, usually for lack of space",
-		"free space as in docs/guides/reclaim-space.md, or raise the quota of the subvolume group; the driver then starts again").
-		ifExternal("add space, or to raise the quota of the subvolume group"),
-
-	// Ceph
-	when(`missing configuration for cluster ID|failed to fetch monitor list|empty monitor list`,
-		"the driver has no configuration for the clusterID",
-		"if the ClientProfile of that name is new, wait two minutes, and recreate a PVC that is still pending; "+
-			"the ClientProfile must be in namespace {driver namespace}: kubectl get clientprofiles --all-namespaces"),
-	when(`subvolume group '[^']*' does not exist`,
-		"the filesystem lacks the subvolume group of the clusterID",
-		"apply the CephFilesystemSubVolumeGroup for this filesystem, and use its status.info.clusterID {where}").
-		ifExternal("create the subvolume group, or to export again"),
-	when(`pool not found|could not find metadata pool|filesystem not found|fscID .* not found|invalid pool layout|volume '[^']*' (does not exist|not found)`,
-		"Ceph has no such pool or filesystem",
-		"if it was deleted, restore the data from a backup; otherwise correct pool, dataPool or fsName {where}"),
-	when(`image not found|volume not found|Volume ID \S+ not found|volume ID \S+ not found|subvolume '[^']*' does not exist|key not found`,
-		"Ceph does not have the volume",
-		"check that its clusterID leads to the cluster that created it, and look in the trash with kubectl castellan rbd trash ls POOL, "+
-			"from which rbd trash restore brings an image back; otherwise restore a snapshot or backup into a new PVC").
-		ifExternal("look for it, also in the trash; otherwise restore a snapshot or backup into a new PVC"),
-	when(`Module 'volumes'|invalid value specified for ceph.dir.subvolume`,
-		"the mgr's module for CephFS volumes has failed",
-		"restart the mgr's modules: kubectl castellan ceph mgr fail").
-		ifExternal("restart the mgr"),
-	when(`ret=-(28|122)\b|No space left on device|Disk quota exceeded`,
-		"the pool or the subvolume group is full, or at its quota",
-		"raise the quota in the spec of the pool or CephFilesystemSubVolumeGroup, or free space as in docs/guides/reclaim-space.md").
-		ifExternal("add space or raise the quota, or free space as in docs/guides/reclaim-space.md"),
-	when(`failed to provision .*ret=-95\b`,
-		"the pool cannot hold RBD metadata, probably because it is erasure-coded",
-		"name a replicated pool in pool, and the erasure-coded one in dataPool, {where}"),
-	when(onNode+`(\(108\)|ret=-108\b|mount error 108)`,
-		"Ceph has blocklisted node {node}",
-		"reboot the node, because its old mounts must never write again; then see docs/operations/lost-node.md#the-node-returns"),
-	when(`ret=-108\b`,
-		"Ceph has blocklisted the driver's controller",
-		"give it new connections: {restart controller}"),
-	when(`ret=-(1|13)\b|rbd: map failed: \((1|13)\)|mount error (1|13) `,
-		"Ceph rejects the driver's key, or its user may not do this",
-		"name the operator's Secrets for this driver, whose names begin with rook-csi-, {where}; "+
-			"for an external cluster, import its current keys"),
-
-	// Clones and snapshots
-	when(`flatten (is )?in progress|clone from snapshot is (already in progress|pending)|clone is not in complete state`,
-		"Ceph is still copying the source",
-		"wait; the time grows with the data, and a PVC with ReadOnlyMany needs no copy of a CephFS snapshot"),
-	when(`has not snapshot feature\(layering\)`,
-		"the image lacks the feature layering, which cannot be added",
-		"copy the files into a volume of a StorageClass whose imageFeatures include layering"),
-	when(`rbd image \S+ has \d+ snapshots`,
-		"the image has too many snapshots and clones",
-		"wait while the driver flattens some, and keep fewer VolumeSnapshots of this PVC"),
-	when(`has pending clones`,
-		"a volume is still being copied from this snapshot",
-		"wait until the PVCs that are restored from it are bound"),
-	when(`not matching subvolume cluster id`,
-		"the VolumeSnapshotClass has another clusterID than the volume",
-		"create a VolumeSnapshotClass with the clusterID of StorageClass {class}, and take a new snapshot with it"),
-
-	// Mounting
-	when(`running modprobe args: \[|unknown filesystem type|ceph filesystem not supported by the system|failed to load rbd kernel module`,
-		"node {node} lacks a kernel module",
-		"install the module on that node: rbd or nbd for block volumes, ceph for CephFS, or that of the volume's fsType"),
-	when(`unsupported krbd Feature|feature set mismatch`,
-		"the kernel of node {node} lacks one of the image's features",
-		"upgrade the node to Linux 5.4 or later; or use only layering in imageFeatures of the StorageClass, and recreate the PVCs that are still empty"),
-	when(`cannot map image \S+ it is not primary`,
-		"the image is the mirrored copy, and the other cluster has the primary",
-		"run the application in the other cluster, or fail over as in docs/guides/disaster-recovery.md"),
-	when(onNode+`is still being used`,
-		"another client has the image open, such as the node that had it before",
-		"stop the pod that uses it there; if that node is down or has lost its kubelet, fence it: kubectl castellan node fence NODE"),
-	when(`is still being used|image is in use`,
-		"a client still has the image open",
-		"find its address with kubectl castellan rbd status POOL/IMAGE, and unmap the image on that machine, or reboot it"),
-	when(`can not encrypt rbdImage .* already has file system|failed to mount the volume as .* it already contains`,
-		"the image has another format than the volume's parameters say",
-		"do not format it; set encrypted and fsType back to what the image was created with {where}"),
-	when(`format of disk .* failed|mkfs\.\w+.*(not found|invalid|Usage)`,
-		"the new volume cannot be formatted",
-		"set csi.storage.k8s.io/fstype to ext4, or to xfs for 300Mi and more, and remove mkfsOptions, in a new StorageClass {class}; "+
-			"then recreate PVC {pvc}, unless it was ever mounted"),
-	when(`unknown map option|unknown mounter type|couldn't parse map options|rbd: map failed: \(22\)`,
-		"the kernel of node {node} refuses a map option",
-		"correct mapOptions {where}; ms_mode, which spec.network.connections of the CephCluster can require, needs Linux 5.11"),
-	when(`wrong fs type, bad option|mount error 22|[Uu]nknown (parameter|option)|unknown mount option|fuse: invalid argument`,
-		"the kernel of node {node} refuses a mount option; its log says which",
-		"ms_mode needs Linux 5.11; correct any other option in kernelMountOptions, fuseMountOptions or spec.mountOptions: kubectl edit pv {pv}"),
-	when(`mount error 2 `,
-		"the volume's directory is missing from the filesystem",
-		"if it was deleted, restore a snapshot or backup into a new PVC; for a static volume, correct rootPath {where}"),
-	when(`[Tt]ransport endpoint is not connected|[Ss]tale (NFS )?file handle|globalmount: (permission denied|input/output error)|is not a mountpoint`,
-		"an earlier mount of the volume on node {node} is broken, as after a restart of its node plugin or an eviction by Ceph",
-		"stop all pods that use PVC {pvc} on that node, so that it is mounted again; if they do not stop, reboot the node"),
-
-	// A request that hangs causes the same messages, whatever it is for.
-	when(onNode+`(no mds server is up|rbd: map failed: \((5|110)\)|mount error (5|110) |`+hanging+`)`,
-		"node {node} gets no answer from Ceph",
-		"let node {node} reach "+cephPorts+"; if it does, its kernel may be too old for the cluster's network settings, which its dmesg shows"),
-	when(hanging+`|ret=-110\b`, "the driver's controller gets no answer from Ceph", ControllerHangsRemedy),
-}
-
-// hanging matches what the CSI sidecars and the kubelet report while a driver gets no answer from Ceph.
-const hanging = `(?i:deadline ?exceeded|operation with (the )?given .* already exists|timed out)`
+// Remedies that callers also use when they find the problem in an object's state, without an error message. Pass them to Volume.Fill.
+var (
+	// RegisterRemedy is for a node plugin that runs, and that the kubelet does not know.
+	RegisterRemedy = do("set spec.nodePlugin.kubeletDirPath of Driver {driver} to the --root-dir of the nodes' kubelets, " +
+		"such as /var/lib/k0s/kubelet; if it is right, restart the kubelet")
+	// ControllerHangsRemedy is for a request to which the controller plugin gives no answer.
+	ControllerHangsRemedy = do("let the driver's controller pods reach " + cephPorts).Then("then end their hung requests").Command(restartController)
+)
 
 var followUp = regexp.MustCompile(`^Unable to attach or mount volumes: unmounted volumes=|operation with (the )?given .* already exists`)
 

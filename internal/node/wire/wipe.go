@@ -14,19 +14,20 @@ type Wipe struct {
 }
 
 // Advice tells the user how to wipe the disk on a node. It is the only source of a command that destroys the data on a
-// disk, and returns "" if w is nil. instead says what to do in order to keep the data, and is printed first.
+// disk, and returns nothing if w is nil. instead says what to do in order to keep the data, and is printed first.
 //
 // A command is given only for a by-id link, because a reboot can give a kernel name or a by-path link to another disk. If the disk has come
 // into use since the scan, wipefs refuses it.
-func (w *Wipe) Advice(node string, instead advice.Text) advice.Text {
+func (w *Wipe) Advice(node string, instead advice.Text) advice.Remedy {
 	if w == nil {
-		return ""
+		return nil
 	}
 
-	how := advice.Format("find it with lsblk -f on node %s, because no link is sure to lead to it, and erase it with wipefs", node)
+	keep := advice.Do("to keep the disk's data, %s", instead)
 	id, isID := strings.CutPrefix(w.ByID, "/dev/disk/by-id/")
 	if isID && !strings.Contains(id, "/") && advice.Valid(w.ByID) {
-		how = advice.Format("run `wipefs --all %s` on node %s", w.ByID, node)
+		return keep.Then("only if nothing on it is needed, wipe it on node %s", node).Command("wipefs --all %s", w.ByID)
 	}
-	return advice.Format("to keep the disk's data, %s; only if nothing on it is needed, wipe it: %s", instead, how)
+	return keep.Then("only if nothing on it is needed, wipe it: find it with lsblk -f on node %s, because no link is sure to lead to it, "+
+		"and erase it with wipefs", node)
 }

@@ -16,13 +16,13 @@ func TestWipeCommandNeedsAnID(t *testing.T) {
 		"/dev/disk/by-id/x` && `reboot":  false,
 		"/dev/disk/by-id/x /dev/nvme0n1": false,
 	} {
-		text := string((&Wipe{ByID: link}).Advice("n1", "use another"))
+		text := (&Wipe{ByID: link}).Advice("n1", "use another").String()
 		if got := strings.Contains(text, "wipefs --all"); got != want || !strings.HasPrefix(text, "to keep the disk's data, use another;") {
 			t.Errorf("the advice for %q is %q, want the way to keep the data first, and a command: %t", link, text, want)
 		}
 	}
 
-	if got := (*Wipe)(nil).Advice("n1", "use another"); got != "" {
+	if got := (*Wipe)(nil).Advice("n1", "use another"); got != nil {
 		t.Errorf("the advice without evidence is %q, want none", got)
 	}
 }

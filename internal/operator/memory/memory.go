@@ -12,6 +12,8 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+
+	"github.com/castellan-storage/castellan/internal/advice"
 )
 
 // LimitEnv holds the container's memory limit in bytes.
@@ -77,14 +79,17 @@ func (m *Monitor) Wanted() int64 {
 	return m.peakWanted
 }
 
-// Warning returns the message of names.ConditionOperatorMemoryLow, or "".
-func (m *Monitor) Warning() string {
+// Warning returns the problem of names.ConditionOperatorMemoryLow, or nil. The caller sets the reason.
+func (m *Monitor) Warning() *cephv1.Problem {
 	wanted := m.Wanted()
 	if wanted == 0 {
-		return ""
+		return nil
 	}
-	problem := fmt.Sprintf("the operator needs more than %d%% of its memory limit of %dMi, and may be killed", warnPercent, m.limit>>20)
-	return cephv1.WithHint(problem, fmt.Sprintf("set resources.limits.memory to %dMi in the rook-ceph chart or in Deployment rook-ceph-operator", wanted>>20))
+	return &cephv1.Problem{
+		Severity: cephv1.Warning,
+		Message:  fmt.Sprintf("the operator needs more than %d%% of its memory limit of %dMi, and may be killed", warnPercent, m.limit>>20),
+		Remedy:   advice.Do("set resources.limits.memory to %dMi in the rook-ceph chart or in Deployment rook-ceph-operator", wanted>>20),
+	}
 }
 
 // inUse returns the bytes that a garbage collection would not free: Go's live heap, and all anonymous memory outside

@@ -6,6 +6,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
 func TestWarningNamesTheLimitAndDoesNotFlap(t *testing.T) {
@@ -25,7 +29,7 @@ func TestWarningNamesTheLimitAndDoesNotFlap(t *testing.T) {
 	} {
 		usedMiB = c.usedMiB
 		now = time.Unix(60*c.minute, 0)
-		if got := m.Warning(); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := ptr.Deref(m.Warning(), cephv1.Problem{}).String(); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("minute %d with %d MiB: the warning is %q, want %q", c.minute, c.usedMiB, got, c.want)
 		}
 	}
@@ -56,7 +60,7 @@ func TestOnlyLiveMemoryCounts(t *testing.T) {
 
 	runtime.KeepAlive(held)
 	runtime.GC()
-	if w := Start().Warning(); w != "" {
+	if w := Start().Warning(); w != nil {
 		t.Errorf("after the memory was freed, the warning is %q, want none", w)
 	}
 }

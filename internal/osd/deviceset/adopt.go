@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -48,7 +49,10 @@ func (p *planner) adopt() sets.Set[string] {
 		record, err := p.formerRecord(pvc, groups[groupOf(pvc)])
 		if err != nil {
 			incomplete.Insert(pvc.Labels[names.DeviceSetLabel])
-			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s cannot be adopted: %v; to have it ignored, remove its label %s", name, err, names.DeviceSetPVCIDLabel))
+			p.Broken = append(p.Broken, cephv1.Problem{
+				Message: fmt.Sprintf("PVC %s cannot be adopted: %v", name, err),
+				Remedy:  p.setAside(name),
+			})
 			continue
 		}
 

@@ -54,7 +54,7 @@ func TestInvalidSetDelaysNoOther(t *testing.T) {
 		cl := clusterWith(t, sets+`, {name: good.one, count: 1, $TEMPLATES: [{metadata: {labels: {ceph.rook.io/DeviceSet: mine, team: red}}, $BLOCK}]}`)
 		cl.Spec.Storage.StorageClassDeviceSets[0].Count = 1
 		result := Plan(cl, Observed{})
-		if len(result.Broken) != 1 || !strings.HasPrefix(result.Broken[0], "spec.storage.storageClassDeviceSets[0]."+wantField) || len(result.Do[0].(kit.Each)) != 1 {
+		if len(result.Broken) != 1 || !strings.HasPrefix(result.Broken[0].Message, "spec.storage.storageClassDeviceSets[0]."+wantField) || len(result.Do[0].(kit.Each)) != 1 {
 			t.Fatalf("%s: Broken = %v, want only %s, and one action in the plan:\n%s", sets, result.Broken, wantField, result.Plan)
 		}
 

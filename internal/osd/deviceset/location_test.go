@@ -33,7 +33,7 @@ func TestRefusalsComeBeforeThePrepareJob(t *testing.T) {
 				}
 			}
 		}
-		return pod, strings.Join(result.Broken, "; ")
+		return pod, kit.Describe(result.Broken...)
 	}
 
 	if pod, broken := prepareOn(bad); pod != nil || !strings.Contains(broken, corev1.LabelTopologyRegion) {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
@@ -58,13 +59,12 @@ type Observed struct {
 	Keys map[string]ceph.Secret
 }
 
-// Result holds the effects of a plan, and a message for everything that is unfinished.
+// Result holds the effects of a plan, and a problem for everything that is unfinished.
 type Result struct {
 	kit.Plan
 	// Busy will finish by itself, Pending waits for a volume or node, and Broken for the user.
-	Busy, Pending, Broken []string
-	// Remedy is the remedy for the first prepare Job that has a problem, or "".
-	Remedy string
+	// The caller gives them a reason and a severity.
+	Busy, Pending, Broken []cephv1.Problem
 }
 
 // planner holds the input and the growing result of one call of Plan.
@@ -76,8 +76,8 @@ type planner struct {
 	cl *cephv1.CephCluster
 	// actions are independent of each other, and become Result.Do.
 	actions kit.Each
-	// differs describes how the OSDs differ from the spec. It becomes the message of the condition DeviceSetsApplied.
-	differs []string
+	// differs describes how the OSDs differ from the spec. It becomes the condition DeviceSetsApplied.
+	differs []cephv1.Problem
 	// protecting holds the data PVCs of the members that get their finalizer in this plan. A second patch would conflict.
 	protecting sets.Set[string]
 	// refusals remembers the results of refusedNodes, by set.
@@ -86,8 +86,17 @@ type planner struct {
 
 func (p *planner) do(a kit.Action) { p.actions = append(p.actions, a) }
 
-func (p *planner) reportDifference(format string, args ...any) {
-	p.differs = append(p.differs, fmt.Sprintf(format, args...))
+// reasonDiffers is the reason of the condition DeviceSetsApplied.
+const reasonDiffers = "OSDsDiffer"
+
+func (p *planner) reportDifference(message string, remedy advice.Remedy) {
+	p.differs = append(p.differs, cephv1.Problem{Reason: reasonDiffers, Severity: cephv1.Warning, Message: message, Remedy: remedy})
+}
+
+// setAside returns the remedy after which a PVC is no member of a set.
+func (p *planner) setAside(pvc string) advice.Remedy {
+	return advice.Do("to have it ignored, remove its label %s", names.DeviceSetPVCIDLabel).
+		Kubectl(p.cl.Namespace, "label pvc %s %s-", pvc, names.DeviceSetPVCIDLabel)
 }
 
 // Plan creates, prepares and expands the members of all sets, independently of each other. It deletes
@@ -105,7 +114,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 	for _, name := range sets.List(setNames) {
 		set, err := Resolve(&cl.Spec, name)
 		if err != nil {
-			p.Broken = append(p.Broken, err.Error())
+			p.Broken = append(p.Broken, cephv1.Problem{Message: err.Error()})
 		} else if !adopting.Has(name) {
 			p.planSet(set)
 		}
@@ -118,8 +127,8 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 		}
 		discarded := p.discardIfUnbound(member)
 		if !discarded {
-			p.reportDifference("PVC %s belongs to the set %q, which is not in the spec: restore the set, or remove its OSD",
-				member.Volumes.Data, member.Volumes.Set)
+			p.reportDifference(fmt.Sprintf("PVC %s belongs to the set %q, which is not in the spec", member.Volumes.Data, member.Volumes.Set),
+				advice.Do("restore the set, or remove its OSD"))
 		}
 	}
 
@@ -127,7 +136,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 	for _, name := range slices.Sorted(maps.Keys(p.PVCs)) {
 		data := p.PVCs[name].Annotations[names.DataPVCAnnotation]
 		if data != "" && p.PVCs[data] == nil && p.PVCs[name].DeletionTimestamp == nil {
-			p.reportDifference("PVC %s has lost its data PVC %s", name, data)
+			p.reportDifference("PVC "+name+" has lost its data PVC "+data, nil)
 		}
 	}
 
@@ -135,11 +144,8 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 		p.Do = []kit.Action{p.actions}
 	}
 
-	p.Conditions = []kit.Condition{{Type: names.ConditionDeviceSetsApplied}}
+	p.Conditions = []kit.Condition{kit.Reporting(names.ConditionDeviceSetsApplied, p.differs...)}
 	if len(p.differs) > 0 {
-		p.Conditions[0] = kit.Condition{
-			Type: names.ConditionDeviceSetsApplied, Status: metav1.ConditionFalse, Reason: "OSDsDiffer", Message: kit.FewOf(p.differs, "; "),
-		}
 		p.Next = time.Minute // StorageClasses are not watched
 	}
 	return p.Result
@@ -194,8 +200,10 @@ func (p *planner) planSet(set Set) {
 		case member.PVC == nil || member.PVC.DeletionTimestamp != nil:
 			continue // the daemon controller reports the missing PVC
 		case member.UUID != "" && member.FSID != p.Cluster.FSID:
-			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s holds an OSD of another cluster, %s; if you need its data, restore that cluster's Secret rook-ceph-mon; "+
-				"to set it aside, remove its label %s", member.PVC.Name, member.FSID, names.DeviceSetPVCIDLabel))
+			p.Broken = append(p.Broken, cephv1.Problem{
+				Message: fmt.Sprintf("PVC %s holds an OSD of another cluster, %s", member.PVC.Name, member.FSID),
+				Remedy:  advice.Do("if you need its data, restore that cluster's Secret rook-ceph-mon").And(p.setAside(member.PVC.Name)),
+			})
 		case p.protecting.Has(member.Volumes.Data):
 			continue // its finalizer is being added, and a second patch would conflict
 		case obsolete && p.discardIfUnbound(member):
@@ -220,9 +228,9 @@ func (p *planner) planSet(set Set) {
 	// A refused set gets no new OSD. It blocks nothing as long as it needs none.
 	missing := min(set.Count-len(members), maxUnprepared-unprepared)
 	if refusal != "" {
-		p.reportDifference("%s", refusal)
+		p.reportDifference(refusal, nil)
 		if missing > 0 || unprepared > 0 {
-			p.Broken = append(p.Broken, refusal)
+			p.Broken = append(p.Broken, cephv1.Problem{Message: refusal})
 		}
 		missing = 0
 	}
@@ -231,15 +239,15 @@ func (p *planner) planSet(set Set) {
 		record := set.newRecord(nextIndex+i, p.Seed)
 		record.CountedBy = p.cl.UID
 		p.do(kit.Create{Object: set.pvc(p.Cluster, record, device.RoleBlock, record.Volumes.Data)})
-		p.Busy = append(p.Busy, fmt.Sprintf("set %s: creating the PVCs of index %d", set.Name, nextIndex+i))
+		p.Busy = append(p.Busy, cephv1.Problem{Message: fmt.Sprintf("set %s: creating the PVCs of index %d", set.Name, nextIndex+i)})
 	}
 
 	for _, member := range surplus {
-		p.reportDifference("%s.count: PVC %s is to be removed with its OSD", set.Field, member.Volumes.Data)
+		p.reportDifference(set.Field+".count: PVC "+member.Volumes.Data+" is to be removed with its OSD", nil)
 	}
 	if len(members) > set.Count && len(surplus) == 0 {
-		p.reportDifference("%s.count: the set had more OSDs than that when it was adopted, so none is removed; set it to %d, and lower it again if you want fewer",
-			set.Field, len(members))
+		p.reportDifference(set.Field+".count: the set had more OSDs than that when it was adopted, so none is removed",
+			advice.Do("set it to %d, and lower it again if you want fewer", len(members)))
 	}
 }
 
@@ -277,7 +285,7 @@ func (p *planner) expand(set Set, member Member) (changed bool) {
 
 		grow, difference := pvctemplate.Resize(pvc, template.ToPVC(), p.Expandable, "replace its OSD")
 		if difference != "" {
-			p.reportDifference("%s.volumeClaimTemplates: %s", set.Field, difference)
+			p.reportDifference(set.Field+".volumeClaimTemplates: "+difference, nil)
 		}
 		if grow {
 			p.do(patch("expanding", pvc, func(to *claim) { pvctemplate.Grow(to, template.ToPVC()) }))
@@ -309,7 +317,7 @@ func (p *planner) reportUnappliedSettings(set Set, member Member) {
 	}
 
 	if len(needMigration) > 0 {
-		p.reportDifference("%s: osd.%d keeps its earlier %s until it is migrated", set.Field, member.ID, strings.Join(needMigration, " and "))
+		p.reportDifference(fmt.Sprintf("%s: osd.%d keeps its earlier %s until it is migrated", set.Field, member.ID, strings.Join(needMigration, " and ")), nil)
 		return
 	}
 
@@ -320,7 +328,8 @@ func (p *planner) reportUnappliedSettings(set Set, member Member) {
 			continue
 		}
 		if found := editableDifferences(pvc, set.Templates[role].ToPVC()); len(found) > 0 {
-			p.reportDifference("%s.volumeClaimTemplates: PVC %s lacks the template's %s; use kubectl edit pvc", set.Field, name, kit.Few(found))
+			p.reportDifference(fmt.Sprintf("%s.volumeClaimTemplates: PVC %s lacks the template's %s", set.Field, name, kit.Few(found)),
+				advice.Do("add that to the PVC").Kubectl(pvc.Namespace, "edit pvc %s", name))
 		}
 	}
 }

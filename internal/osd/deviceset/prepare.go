@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
@@ -35,8 +36,9 @@ const (
 // prepare takes the next step towards the OSD of an unprepared member.
 func (p *planner) prepare(set Set, member Member) {
 	name := member.PVC.Name
-	report := func(list *[]string, format string, args ...any) {
-		*list = append(*list, "PVC "+name+": "+fmt.Sprintf(format, args...))
+	ofPVC := cephv1.Problem{Message: "PVC " + name}
+	report := func(list *[]cephv1.Problem, format string, args ...any) {
+		*list = append(*list, ofPVC.Because(&cephv1.Problem{Message: fmt.Sprintf(format, args...)}))
 	}
 
 	// While the OSD that this member replaces is not destroyed yet, the Job only checks the new volumes.
@@ -98,9 +100,8 @@ func (p *planner) prepare(set Set, member Member) {
 
 	run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, policy)
 	failed := run.State == jobs.Failed || run.State == jobs.Due
-	p.Remedy = cmp.Or(p.Remedy, cephv1.HintOf(run.Problem))
-	if run.Problem != "" && refused.why != "" {
-		run.Problem += "; " + refused.why
+	if run.Problem != nil && refused.why != "" {
+		run.Problem.Message += "; " + refused.why
 	}
 
 	// The order of the cases matters. The Job is created only if no earlier case objects, and a failed wipe is tested before
@@ -117,24 +118,27 @@ func (p *planner) prepare(set Set, member Member) {
 		report(&p.Busy, "its OSD is being prepared")
 	case failed && strings.HasPrefix(run.Error, wire.WipeFailed):
 		// The wipe is not retried, because a retry could catch the OSDs of a running cluster while they restart.
-		report(&p.Broken, "%s; delete Job %s to try again", run.Error, job.Name)
+		retry := advice.Do("delete Job %s to try again", job.Name).Kubectl(job.Namespace, "delete job %s", job.Name)
+		p.Broken = append(p.Broken, ofPVC.Because(&cephv1.Problem{Message: run.Error, Remedy: retry}))
 	case run.Delete != nil:
 		p.Delete = append(p.Delete, run.Delete)
 		report(&p.Busy, "its prepare Job is being recreated")
 	case checkOnly && succeeded:
 		report(&p.Busy, "it is blank, and is prepared once osd.%d is destroyed", member.ID)
 	case len(unbound) > 0 && p.Now.Sub(member.PVC.CreationTimestamp.Time) < pendingAfter:
-		p.Busy = append(p.Busy, strings.Join(unbound, ", "))
+		p.Busy = append(p.Busy, cephv1.Problem{Message: describeUnbound(unbound)})
 	case len(unbound) > 0:
-		ask := "for the cause, run kubectl castellan -n " + member.PVC.Namespace + " why pvc/NAME"
-		p.Pending = append(p.Pending, strings.Join(unbound, ", ")+": "+cmp.Or(run.Problem, ask))
+		ask := advice.Do("ask for the cause").Plugin(member.PVC.Namespace, "why pvc/%s", unbound[0].Name)
+		p.Pending = append(p.Pending, cephv1.Problem{Message: describeUnbound(unbound), Remedy: ask}.Because(run.Problem))
 	case run.State == jobs.Failed:
-		report(&p.Broken, "%s; Job %s is repeated every %v, or when it is deleted", cmp.Or(run.Problem, "preparing its OSD failed"), job.Name, retryAfter)
+		failure := ptr.Deref(run.Problem, cephv1.Problem{Message: "preparing its OSD failed"})
+		failure.Message += fmt.Sprintf("; Job %s is repeated every %v, or when it is deleted", job.Name, retryAfter)
+		p.Broken = append(p.Broken, ofPVC.Because(&failure))
 		if p.WipeErr != nil {
 			report(&p.Broken, "%sno volume is wiped: %v", wire.WipeFailed, p.WipeErr)
 		}
 	default:
-		report(&p.Busy, "%s", cmp.Or(run.Problem, "its OSD is being prepared"))
+		p.Busy = append(p.Busy, ofPVC.Because(cmp.Or(run.Problem, &cephv1.Problem{Message: "its OSD is being prepared"})))
 	}
 }
 
@@ -164,23 +168,33 @@ func wipeWithdrawn(job *batchv1.Job, wipeExcept []string) bool {
 	return false
 }
 
-// createVolumes creates a member's metadata and WAL PVCs. It describes the PVCs that are not bound, and
+// createVolumes creates a member's metadata and WAL PVCs. It returns the PVCs that are not bound, and
 // reports whether all exist.
-func (p *planner) createVolumes(set Set, member Member) (unbound []string, allPVCsExist bool) {
+func (p *planner) createVolumes(set Set, member Member) (unbound []*claim, allPVCsExist bool) {
 	allPVCsExist = true
 	for role, name := range member.Volumes.All() {
 		pvc := p.PVCs[name]
 		allPVCsExist = allPVCsExist && pvc != nil && pvc.DeletionTimestamp == nil
 		switch {
 		case pvc == nil && set.Templates[role] == nil:
-			p.Broken = append(p.Broken, fmt.Sprintf("%s.volumeClaimTemplates: PVC %s still needs the template %s", set.Field, member.PVC.Name, templateName(role)))
+			p.Broken = append(p.Broken, cephv1.Problem{
+				Message: fmt.Sprintf("%s.volumeClaimTemplates: PVC %s still needs the template %s", set.Field, member.PVC.Name, templateName(role)),
+			})
 		case pvc == nil:
 			p.do(kit.Create{Object: set.pvc(p.Cluster, member.Record, role, name)})
 		case pvc.Status.Phase != corev1.ClaimBound:
-			unbound = append(unbound, fmt.Sprintf("PVC %s is waiting for a volume of StorageClass %q", name, ptr.Deref(pvc.Spec.StorageClassName, "")))
+			unbound = append(unbound, pvc)
 		}
 	}
 	return unbound, allPVCsExist
+}
+
+func describeUnbound(pvcs []*claim) string {
+	var waiting []string
+	for _, pvc := range pvcs {
+		waiting = append(waiting, fmt.Sprintf("PVC %s is waiting for a volume of StorageClass %q", pvc.Name, ptr.Deref(pvc.Spec.StorageClassName, "")))
+	}
+	return strings.Join(waiting, ", ")
 }
 
 // buildPrepareJob builds the desired prepare Job of a member. refused holds the hostname labels of the nodes that it must avoid.

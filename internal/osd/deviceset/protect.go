@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/pvcguard"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -40,8 +41,9 @@ func (p *planner) protect() {
 	// The PVCs of an OSD that is being replaced or removed are deleted on purpose, so they are not reported.
 	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(p.PVCs)), func(name string) bool { return !pvcguard.Held(p.PVCs[name]) || leaving.Has(name) })
 	if len(deleted) > 0 {
-		problem, remedy := pvcguard.Report(deleted, "replace or remove the OSD")
-		p.reportDifference("%s; %s", problem, remedy)
+		problem := pvcguard.Report(deleted, advice.Do("replace or remove the OSD"))
+		problem.Reason = reasonDiffers
+		p.differs = append(p.differs, problem)
 	}
 }
 

@@ -224,14 +224,14 @@ func StatusMapOf(namespace, node string, osds []wire.OSD) *corev1.ConfigMap {
 
 // KeepOtherCluster returns advice on how to keep the data of another cluster, whose fsid a node has reported. Put it before any
 // advice that leads to the wipe of that cluster's disks.
-func KeepOtherCluster(cl *cephv1.CephCluster, fsid string) advice.Text {
+func KeepOtherCluster(cl *cephv1.CephCluster, fsid string) advice.Remedy {
 	// A restore gives up the present cluster, so the command is offered only while that is empty. The fsid comes from an untrusted
 	// node, so it is put into a command only if it is a UUID.
 	hasOSDs := cl.Status.OSD != nil && cl.Status.OSD.Total > 0
 	if hasOSDs || uuid.Validate(fsid) != nil {
-		return "to keep the other cluster's data, leave its disks out of spec.storage, and to restore it, see " +
-			names.DocsURL + "operations/restore-without-backup.md"
+		return advice.Do("to keep the other cluster's data, leave its disks out of spec.storage, and restore it elsewhere").
+			Guide("operations/restore-without-backup.md")
 	}
-	return advice.Format("to get the other cluster and its volumes back from its disks and any mon stores in %s, run kubectl castellan -n %s restore --fsid %s",
-		cl.Spec.DataDirHostPath, cl.Namespace, fsid)
+	return advice.Do("get the other cluster and its volumes back from its disks and any mon stores in %s", cl.Spec.DataDirHostPath).
+		Plugin(cl.Namespace, "restore --fsid %s", fsid)
 }

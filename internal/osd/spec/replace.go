@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -114,8 +115,8 @@ const (
 )
 
 // StalledRemedy is the advice for a Job on a storage node that does not end.
-const StalledRemedy = "if this lasts, a process is blocked on an unresponsive disk, which dmesg on that node names: " +
-	"reconnect or pull that disk, or restart the node"
+var StalledRemedy = advice.Do("a process is blocked on an unresponsive disk, which dmesg on that node names: " +
+	"reconnect or pull that disk, or restart the node")
 
 // CloseName returns the name of the Job that closes OSD id's dm-crypt mappings and checks its new disk.
 func CloseName(id int) string { return CloseApp + "-" + strconv.Itoa(id) }

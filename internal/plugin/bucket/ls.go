@@ -74,7 +74,7 @@ func find(ctx context.Context, p *plugin.Plugin, target plugin.Target, verb, nam
 		}
 	}
 	if len(candidates) == 0 {
-		return none, fmt.Errorf("no kept bucket is named %s: kubectl castellan bucket ls lists them", name)
+		return none, fmt.Errorf("no kept bucket is named %s: `kubectl castellan bucket ls` lists them", name)
 	}
 	return none, fmt.Errorf("other buckets may have had the name %s, so use the exact name\n%s", name, strings.Join(candidates, "\n"))
 }

@@ -91,7 +91,7 @@ func purge(
 			return none, err
 		}
 	}
-	return plugin.Done("The operator deletes %d bucket(s). To see what is left, run kubectl castellan bucket ls", len(doomed)), nil
+	return plugin.Done("The operator deletes %d bucket(s). To see what is left, run `kubectl castellan bucket ls`", len(doomed)), nil
 }
 
 // describeSites returns the end of a sentence that says where else the deletion of a bucket takes effect.

@@ -31,6 +31,6 @@ func Start(ctx context.Context, p *plugin.Plugin, target plugin.Target) (none pl
 	})
 
 	return plugin.Outcome{Message: "all daemons were started", Notes: []string{
-		"Start your applications once kubectl castellan -n " + cluster.Namespace + " status shows the phase Ready",
+		"Start your applications once `kubectl castellan -n " + cluster.Namespace + " status` shows the phase Ready",
 	}}, err
 }

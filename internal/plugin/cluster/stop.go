@@ -59,7 +59,7 @@ func Stop(ctx context.Context, p *plugin.Plugin, target plugin.Target, force boo
 		return downtime.StateOf(cluster).Phase == downtime.Stopping && cephv1.IsConditionTrue(cluster.Status.Conditions, names.ConditionStopped), nil
 	})
 	if err != nil && downtime.Requested(cluster) {
-		err = fmt.Errorf("%w; the stop continues unless you %s", err, downtime.StartHint(cluster))
+		err = fmt.Errorf("%w; the stop continues unless you run `kubectl castellan -n %s cluster start`", err, cluster.Namespace)
 	}
 	return plugin.Done("%s", plugin.ConditionOf(cluster, names.ConditionStopped).Message), err
 }

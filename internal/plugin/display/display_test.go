@@ -44,8 +44,8 @@ func TestPage(t *testing.T) {
 		},
 		"a command within a sentence is not broken": {
 			screen: Screen{Width: 50},
-			write:  func(p Page) { p.Text("go on with kubectl castellan osd replace 5 --same-disk; or swap the disk") },
-			want:   "go on with\nkubectl castellan osd replace 5 --same-disk; or\nswap the disk\n",
+			write:  func(p Page) { p.Text("go on with `kubectl castellan osd replace 5 --same-disk`; or swap the disk") },
+			want:   "go on with\n`kubectl castellan osd replace 5 --same-disk`; or\nswap the disk\n",
 		},
 		"sections are separated by one blank line": {
 			screen: Screen{Width: 40},

@@ -9,6 +9,7 @@ import (
 	"github.com/fatih/color"
 	"github.com/mitchellh/go-wordwrap"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 )
 
@@ -163,7 +164,7 @@ type Field struct {
 	// Severity colors the value.
 	Severity Severity
 	// Remedy, if set, is written below the value.
-	Remedy string
+	Remedy []cephv1.Step
 }
 
 // Fields writes each value next to its label. The values are aligned, and wrap within their column.
@@ -212,37 +213,17 @@ func (s *sheet) paint(severity Severity, text string) string {
 // clean makes a text safe to write, and keeps it on one line.
 func clean(text string) string { return printable(cli.OneLine(text)) }
 
-// commandInText matches a text between backticks, or the program with which a command begins.
-var commandInText = regexp.MustCompile("`[^`]+`|\\b(?:kubectl|helm|flux) ")
+// quoted matches a text between backticks, which is how a message quotes a command.
+var quoted = regexp.MustCompile("`[^`]+`")
 
 const noBreakSpace = "\u00a0"
 
 // wrap breaks a clean text into lines. A word that is longer than a line is not broken, because it may be a name to copy.
-// Neither is a command, because a user who pastes only its first line may run something else than the whole.
+// Neither is a text between backticks, because a user who pastes the first line of a command may run something else than the whole.
 func wrap(text string, columns int) []string {
-	wrapped := wordwrap.WrapString(withUnbreakableCommands(text), uint(max(columns, 1)))
+	text = quoted.ReplaceAllStringFunc(text, func(command string) string { return strings.ReplaceAll(command, " ", noBreakSpace) })
+	wrapped := wordwrap.WrapString(text, uint(max(columns, 1)))
 	return strings.Split(strings.ReplaceAll(wrapped, noBreakSpace, " "), "\n")
-}
-
-// withUnbreakableCommands replaces the spaces within the commands of a text with noBreakSpace.
-func withUnbreakableCommands(text string) string {
-	var result strings.Builder
-	for {
-		match := commandInText.FindStringIndex(text)
-		if match == nil {
-			return result.String() + text
-		}
-
-		start, end := match[0], match[1]
-		if text[start] != '`' {
-			const ownClause = false // the sentence may go on after the command
-			end = start + commandLength(text[start:], ownClause)
-		}
-
-		result.WriteString(text[:start])
-		result.WriteString(strings.ReplaceAll(text[start:end], " ", noBreakSpace))
-		text = text[end:]
-	}
 }
 
 func width(text string) int { return utf8.RuneCountInString(text) }

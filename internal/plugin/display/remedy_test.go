@@ -1,44 +1,32 @@
 package display
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
-// Each value is a remedy as the operator stores it. Its key is the expected result, with the commands in square brackets.
-func TestSplitRemedyFindsWholeCommands(t *testing.T) {
-	for want, remedy := range map[string]string{
-		"add another host":      "add another host",
-		"[kubectl uncordon n2]": "kubectl uncordon n2",
+// A command is printed as it is, whatever words and punctuation it has. A mention of one stays in its sentence.
+func TestRemedyPrintsWholeCommands(t *testing.T) {
+	const patch = `kubectl -n to patch pv if -p '{"a": 1, "b": 2}' && kubectl get pv; true`
+	steps := []cephv1.Step{
+		{Text: "use kubectl create secret tls"},
+		{Text: "keep it", Command: patch, Guide: "https://example.org/a"},
+		{Command: "wipefs --all /dev/sde"},
+		{Guide: "https://example.org/b"},
+	}
 
-		"mark it in: [kubectl castellan ceph osd in 0]":                     "mark it in: kubectl castellan ceph osd in 0",
-		"a name is no word: [kubectl -n to delete pod if --force]":          "a name is no word: kubectl -n to delete pod if --force",
-		"run [kubectl castellan osd replace 5] to swap it":                  "run kubectl castellan osd replace 5 to swap it",
-		"run [kubectl castellan osd replace 5 --with /dev/disk/by-id/...]":  "run kubectl castellan osd replace 5 --with /dev/disk/by-id/...",
-		"undo it with [kubectl castellan restore-deleted] otherwise delete": "undo it with kubectl castellan restore-deleted; otherwise delete",
-		"run [kubectl castellan restore] Only if it is not needed":          "run kubectl castellan restore. Only if it is not needed",
-		"run [wipefs --all /dev/sde] on node n2":                            "run `wipefs --all /dev/sde` on node n2",
-		"set `rgw_sigv4_insecure` and `x`":                                  "set `rgw_sigv4_insecure` and `x`",
-
-		"run [kubectl castellan -n shows why pvc/db] if this lasts":    "run kubectl castellan -n shows why pvc/db if this lasts",
-		"stop the pods that [kubectl castellan cluster stop] names":    "stop the pods that kubectl castellan cluster stop names",
-		"if [kubectl castellan multisite failover] was interrupted":    "if kubectl castellan multisite failover was interrupted",
-		"run [kubectl osd cancel 1] and then [kubectl osd remove 1]":   "run kubectl osd cancel 1 and then kubectl osd remove 1",
-		"remove them: [kubectl unset noout && kubectl unset noup]":     "remove them: kubectl unset noout && kubectl unset noup",
-		"run: [kubectl annotate cephcluster c rescan=$(date +%s)]":     "run: kubectl annotate cephcluster c rescan=$(date +%s)",
-		`keep it with [kubectl patch pv v -p '{"a": 1, "b": 2}'] and`:  `keep it with kubectl patch pv v -p '{"a": 1, "b": 2}', and`,
-		"wait (or run [kubectl castellan volume purge NAME] meanwhile": "wait (or run kubectl castellan volume purge NAME) meanwhile",
-	} {
-		var got []string
-		for _, part := range splitRemedy(remedy) {
-			if part.isCommand {
-				part.text = "[" + part.text + "]"
-			}
-			got = append(got, part.text)
-		}
-
-		if strings.Join(got, " ") != want {
-			t.Errorf("splitRemedy(%q) = %q, want %q", remedy, got, want)
-		}
+	const want = `use kubectl create secret tls
+keep it:
+  ` + patch + `
+see https://example.org/a
+run:
+  wipefs --all /dev/sde
+see https://example.org/b
+`
+	if diff := cmp.Diff(want, render(t, Screen{Width: 40}, func(p Page) { p.Remedy(steps) })); diff != "" {
+		t.Errorf("the output differs (-want +got):\n%s", diff)
 	}
 }

@@ -71,26 +71,36 @@ type drMapping struct {
 
 // drProblem is a reason why the report is not healthy. Name is the resource, as in "pool/replicapool".
 type drProblem struct {
-	Name    string `json:"name"`
-	Reason  string `json:"reason"`
-	Message string `json:"message"`
+	Name    string        `json:"name"`
+	Reason  string        `json:"reason"`
+	Message string        `json:"message"`
+	Steps   []cephv1.Step `json:"steps,omitempty"`
 }
 
-func (r *Report) addProblem(name string, c cephv1.Condition) {
-	r.Problems = append(r.Problems, drProblem{name, string(c.Reason), c.Message})
+// addProblem adds what a condition of obj reports.
+func (r *Report) addProblem(name string, obj client.Object, c cephv1.Condition) {
+	problems := plugin.ConditionProblems(obj, c)
+
+	// copies.Unprotected can overrule a condition, such as one about an earlier spec.
+	if problems[0].Reason != string(c.Reason) {
+		problems = []cephv1.Problem{{Reason: string(c.Reason), Message: c.Message}}
+	}
+	for _, p := range problems {
+		r.Problems = append(r.Problems, drProblem{Name: name, Reason: p.Reason, Message: p.Statement(), Steps: p.Remedy})
+	}
 }
 
 // addIfNotTrue adds a problem for a condition that exists and is not True.
-func (r *Report) addIfNotTrue(name string, conditions []cephv1.Condition, conditionType cephv1.ConditionType) {
+func (r *Report) addIfNotTrue(name string, obj client.Object, conditions []cephv1.Condition, conditionType cephv1.ConditionType) {
 	if c := cephv1.FindCondition(conditions, conditionType); c != nil && c.Status != corev1.ConditionTrue {
-		r.addProblem(name, *c)
+		r.addProblem(name, obj, *c)
 	}
 }
 
 // addProtectionProblems adds what keeps the data of a resource from counting as protected.
 func (r *Report) addProtectionProblems(name string, obj client.Object, conditions []cephv1.Condition) {
 	for _, c := range copies.Unprotected(obj, conditions) {
-		r.addProblem(name, c)
+		r.addProblem(name, obj, c)
 	}
 }
 
@@ -101,7 +111,7 @@ func (r *Report) addMirroringProblems(name string, obj client.Object, enabled bo
 	if ready != nil {
 		r.addProtectionProblems(name, obj, conditions)
 	} else if enabled {
-		r.Problems = append(r.Problems, drProblem{name, "NoStatus", "the operator has not reported on its mirroring"})
+		r.Problems = append(r.Problems, drProblem{Name: name, Reason: "NoStatus", Message: "the operator has not reported on its mirroring"})
 	}
 	return ready
 }
@@ -153,7 +163,7 @@ func (r *Report) addZone(zone *cephv1.CephObjectZone) {
 
 	// If the operator cannot read the zone, Synced keeps its last value. So True counts only while the zone is also Ready.
 	if synced.Status == corev1.ConditionTrue {
-		r.addIfNotTrue("zone/"+zone.Name, conditions, names.ConditionReady)
+		r.addIfNotTrue("zone/"+zone.Name, zone, conditions, names.ConditionReady)
 	}
 }
 
@@ -225,11 +235,11 @@ func Health(ctx context.Context, p *plugin.Plugin, target plugin.Target) (*Repor
 	for i := range zones.Items {
 		report.addZone(&zones.Items[i])
 	}
-	report.addIfNotTrue("cluster/"+cluster.Name, cluster.Status.Conditions, names.ConditionCSIPoolsMapped)
+	report.addIfNotTrue("cluster/"+cluster.Name, cluster, cluster.Status.Conditions, names.ConditionCSIPoolsMapped)
 
 	// Without the operator, the conditions stay as they were however old the copies get.
 	if _, err := p.OperatorPod(ctx, cluster.Namespace); err != nil && !report.isEmpty() {
-		report.Problems = append(report.Problems, drProblem{"operator", copies.ReasonNotChecked, "the status may be out of date: " + err.Error()})
+		report.Problems = append(report.Problems, drProblem{Name: "operator", Reason: copies.ReasonNotChecked, Message: "the status may be out of date: " + err.Error()})
 	}
 
 	report.Healthy, report.Verdict = report.judge()

@@ -41,7 +41,8 @@ func (r *Report) writeProblems(page display.Page) {
 	section := page.Section("Problems")
 	for _, problem := range r.Problems {
 		section.Marked(display.Strong, problem.Name+"  "+problem.Reason)
-		plugin.WriteMessage(section.Indented(), "", problem.Message) // some remedies are for the peer, whose namespace may differ
+		section.Indented().Text(problem.Message)
+		plugin.WriteRemedy(section.Indented(), problem.Steps)
 	}
 }
 

@@ -105,7 +105,7 @@ func (in *Installation) checkPlugin(p former.Plugin, r *Report) {
 // addBlockers reports the reasons not to replace a driver's node plugin.
 func (in *Installation) addBlockers(driver string, r *Report) {
 	for _, b := range in.csi.blockers[driver] {
-		r.Unsupported.block(b.Object, "%s; %s", b.Problem, b.Hint)
+		r.Unsupported.block(b.Object, "%s; %s", b.Problem, b.Remedy)
 	}
 }
 

@@ -34,7 +34,7 @@ func Move(ctx context.Context, p *plugin.Plugin, target plugin.Target, id string
 	if err := RequestMove(ctx, p, deployment, true); err != nil {
 		return none, err
 	}
-	p.Progress("The request stays until the move ends or fails. To withdraw it, run kubectl castellan -n %s mons move cancel %s", cluster.Namespace, id)
+	p.Progress("The request stays until the move ends or fails. To withdraw it, run `kubectl castellan -n %s mons move cancel %s`", cluster.Namespace, id)
 
 	key := client.ObjectKeyFromObject(deployment)
 	err = p.AwaitOperator(ctx, cluster, plugin.ComponentProgress(names.ComponentMon), func() (bool, error) {
@@ -44,7 +44,7 @@ func Move(ctx context.Context, p *plugin.Plugin, target plugin.Target, id string
 		}
 		if deployment != nil && deployment.Annotations[names.MoveMonAnnotation] == "" {
 			return false, fmt.Errorf("mon %s stays: its successor has failed, or the request was cancelled "+
-				"(see the event MonMoveFailed in kubectl -n %s describe cephcluster; to try again, repeat this command)", id, cluster.Namespace)
+				"(see the event MonMoveFailed in `kubectl -n %s describe cephcluster`; to try again, repeat this command)", id, cluster.Namespace)
 		}
 
 		// The move is complete when the old mon's Deployment is gone and the mons are in order again.

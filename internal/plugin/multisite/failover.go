@@ -162,10 +162,9 @@ func ForceFailover(ctx context.Context, p *plugin.Plugin, target plugin.Target, 
 			return none, err
 		}
 
-		status, _ := cephv1.SplitHint(synced.Message)
 		what := fmt.Sprintf("Changes to users and buckets that %s has not copied from %s are lost, with the objects of such buckets. "+
 			"Other objects that it has not copied are missing until %[2]s returns. To lose nothing, bring %[2]s back and fail over without --force. "+
-			"Last sync status: %s", name, successor.Master().Text("name"), status)
+			"Last sync status: %s", name, successor.Master().Text("name"), synced.Message)
 		if err := p.Confirm(what, "yes-really-promote-"+name, confirmation); err != nil {
 			return none, err
 		}
@@ -192,7 +191,7 @@ func Failover(
 	hasNewerPeriod := func(z *zone) bool { return z.Period.Int("realm_epoch") > successor.Period.Int("realm_epoch") }
 	if slices.ContainsFunc(peers, hasNewerPeriod) {
 		return none, fmt.Errorf("zone %s has not yet learned of an earlier failover; try again in a minute, "+
-			"and if this lasts, run kubectl castellan -n %s why cephobjectzone/%[1]s", name, successor.object.Namespace)
+			"and if this lasts, run `kubectl castellan -n %s why cephobjectzone/%[1]s`", name, successor.object.Namespace)
 	}
 
 	// If the zone is the master already, an earlier run has promoted it, and this run finishes the remaining steps.

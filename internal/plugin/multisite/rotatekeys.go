@@ -94,7 +94,7 @@ func RotateRealmKeys(
 
 	done := plugin.Done("all zones of realm %s use the new key, and the previous one has been removed", realm)
 	if n := len(user.List("keys")); n > 1 { // as when the Secret was reverted during an earlier rotation
-		done.Notes = []string{fmt.Sprintf("User %s still has %d keys, each with full access. Remove those that are not in the Secret with %s",
+		done.Notes = []string{fmt.Sprintf("User %s still has %d keys, each with full access. Remove those that are not in the Secret with `%s`",
 			master.site.SystemUser(), n, master.site.Advice("key rm --uid="+master.site.SystemUser()+" --access-key=KEY"))}
 	}
 	return done, nil

@@ -79,11 +79,14 @@ func (z *zone) readPeriod(ctx context.Context) error {
 }
 
 // readCondition reads a condition of the CephObjectZone. absent is the message if it has none.
+// The message of a problem comes without its remedy, because the caller quotes it within advice of its own.
 func (z *zone) readCondition(ctx context.Context, kind cephv1.ConditionType, absent string) (cephv1.Condition, error) {
 	var latest cephv1.CephObjectZone
 	if err := z.p.Client.Get(ctx, client.ObjectKeyFromObject(z.object), &latest); err != nil {
 		return cephv1.Condition{}, err
 	}
 	conditions := ptr.Deref(latest.Status, cephv1.Status{}).Conditions
-	return ptr.Deref(cephv1.FindCondition(conditions, kind), cephv1.Condition{Message: absent}), nil
+	condition := ptr.Deref(cephv1.FindCondition(conditions, kind), cephv1.Condition{Type: kind, Message: absent})
+	condition.Message = plugin.ConditionProblems(&latest, condition)[0].Statement()
+	return condition, nil
 }

@@ -51,9 +51,9 @@ func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target) (report Ne
 
 	// If there are no results, the operator's own message is the best explanation. The polls have kept cluster current for it.
 	if err != nil || len(results.Checks) == 0 {
-		switch c := cluster.Status.Components[names.ComponentNetwork]; {
-		case c.Unfinished():
-			return nil, errors.New(c.Text())
+		switch reported := plugin.DescribeProblems(cluster, names.ComponentNetwork); {
+		case reported != "":
+			return nil, errors.New(reported)
 		case err != nil:
 			return nil, plugin.Explain(err, "waiting for the results, which need a running operator and an OSD that is up")
 		default:

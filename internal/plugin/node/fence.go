@@ -44,7 +44,7 @@ func Fence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, co
 		return plugin.Done("%s", plugin.DescribeLostNode(entry)), nil
 	}
 	if node != nil && kube.NodeReady(node) {
-		return none, fmt.Errorf("node %s is Ready, so it is not fenced; to move its pods, run kubectl drain %[1]s", name)
+		return none, fmt.Errorf("node %s is Ready, so it is not fenced; to move its pods, run `kubectl drain %[1]s`", name)
 	}
 
 	fenceable, others, err := attachedVolumes(ctx, p, cluster, name)
@@ -118,7 +118,7 @@ func awaitFence(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, na
 			lagPolls++
 			return "the status: " + state, nil
 		}
-		return "", fmt.Errorf("the request has ended without a fence: %s; see kubectl -n %s events --for cephcluster/%s", state, c.Namespace, c.Name)
+		return "", fmt.Errorf("the request has ended without a fence: %s; see `kubectl -n %s events --for cephcluster/%s`", state, c.Namespace, c.Name)
 	})
 }
 

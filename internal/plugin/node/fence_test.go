@@ -129,7 +129,7 @@ func TestFenceNode(t *testing.T) {
 		// The operator answers, but the volumes are not released.
 		"Ready again":         {during: []change{together(nodeReady, answered)}, want: "Ready again"},
 		"Ready again, fenced": {during: []change{together(nodeReady, fenced, answered)}, want: "volumes stay; n1 is Fenced: message (remedy: hint)"},
-		"dropped":             {during: []change{answered}, want: "without a fence: n1 is not in status.lostNodes; see kubectl -n storage events"},
+		"dropped":             {during: []change{answered}, want: "without a fence: n1 is not in status.lostNodes; see `kubectl -n storage events"},
 		"incomplete":          {before: lost, during: []change{answered}, want: "without a fence: n1 is Lost: message (remedy: hint)"},
 		"never tainted": {
 			during: []change{together(fenced, answered)},

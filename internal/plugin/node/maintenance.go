@@ -48,7 +48,7 @@ func StartMaintenance(ctx context.Context, p *plugin.Plugin, target plugin.Targe
 		return condition.Status == corev1.ConditionTrue && condition.Message != messageBefore, nil
 	})
 
-	notes := []string{"Drain it with kubectl drain " + node + " --ignore-daemonsets --delete-emptydir-data"}
+	notes := []string{"Drain it with `kubectl drain " + node + " --ignore-daemonsets --delete-emptydir-data`"}
 	guardedByDefault := plugin.ConditionOf(cluster, names.ConditionDrainsUnguarded).Status != corev1.ConditionTrue
 	if !ptr.Deref(cluster.Spec.DisruptionManagement.ManagePodBudgets, guardedByDefault) {
 		notes = append(notes, "The drain does not wait until Ceph can spare the OSDs, because spec.disruptionManagement.managePodBudgets is not set to true")

@@ -19,7 +19,7 @@ func Unfence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, 
 	}
 	entry := plugin.LostNode(cluster, name)
 	if !mayHaveBlocklistEntries(entry) {
-		return none, fmt.Errorf("node %s is neither Fenced nor Blocklisted; kubectl castellan -n %s status lists the nodes that are", name, cluster.Namespace)
+		return none, fmt.Errorf("node %s is neither Fenced nor Blocklisted; `kubectl castellan -n %s status` lists the nodes that are", name, cluster.Namespace)
 	}
 
 	p.Progress("%s", plugin.OneLine(plugin.DescribeLostNode(entry)))

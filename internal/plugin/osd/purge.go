@@ -154,7 +154,7 @@ func purgeStep(
 		return "", false, nil
 	case deployment.Status.ReadyReplicas > 0:
 		// A manifest that is applied again must not remove a new OSD that has reused the id.
-		return "skipped because it is running; scale its Deployment to 0, or use kubectl castellan osd remove", true, nil
+		return "skipped because it is running; scale its Deployment to 0, or use `kubectl castellan osd remove`", true, nil
 	}
 
 	request, err := requestRemovalByID(o, removal.PreservePVCs)
@@ -182,7 +182,7 @@ func replaceInstead(o OSD) Request {
 		Set:    map[string]string{names.ReplaceAnnotation: spec.Confirmation(o.ID)},
 		Remove: []string{names.RemoveAnnotation},
 		Message: "its data has nowhere to go, so it is replaced in place instead of being purged; " +
-			"swap its disk when kubectl castellan osd replace status says so",
+			"swap its disk when `kubectl castellan osd replace status` says so",
 	}
 }
 

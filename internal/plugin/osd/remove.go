@@ -76,7 +76,7 @@ func (r Removal) Request(o OSD) (Request, error) {
 	case r.Host != "":
 		return requestRemoval(o, spec.NodeConfirmation(r.Host))
 	case r.OnlyStopped && o.Deployment.Status.ReadyReplicas > 0:
-		return Request{}, fmt.Errorf("osd.%d is running: use kubectl castellan osd remove", o.ID)
+		return Request{}, fmt.Errorf("osd.%d is running: use `kubectl castellan osd remove`", o.ID)
 	}
 	return requestRemovalByID(o, r.PreservePVCs)
 }

@@ -232,7 +232,7 @@ func (o OSD) checkCanRequest(repeated bool) error {
 	case o.operation() != spec.Replace:
 		return o.otherOperationError()
 	case withdrawn && returnsToService:
-		return fmt.Errorf("osd.%d is returning to service after a cancelled replacement: retry when that is done (kubectl castellan osd replace status)", o.ID)
+		return fmt.Errorf("osd.%d is returning to service after a cancelled replacement: retry when that is done (`kubectl castellan osd replace status`)", o.ID)
 	case o.phase() == cephv1.OSDReplacementAbandoning && !o.rebuilt():
 		return fmt.Errorf("osd.%d is being abandoned", o.ID)
 	}

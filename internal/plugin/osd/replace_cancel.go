@@ -21,7 +21,7 @@ func RequestCancel(o OSD) (Request, error) {
 		return Request{}, o.otherOperationError()
 	case o.destroyed():
 		return Request{}, fmt.Errorf("osd.%d is destroyed already, so its replacement cannot be cancelled: "+
-			"insert a new disk, or abandon the OSD with kubectl castellan osd replace abandon %d", o.ID, o.ID)
+			"insert a new disk, or abandon the OSD with `kubectl castellan osd replace abandon %d`", o.ID, o.ID)
 	case !o.hasRequest() && o.underway():
 		return Request{Message: fmt.Sprintf("osd.%d: its replacement was already cancelled", o.ID)}, nil
 	case !o.hasRequest() && o.rebuilt():

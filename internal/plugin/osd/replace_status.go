@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -61,7 +60,7 @@ func (r Replacements) Render(out io.Writer) error {
 
 // alike reports whether one paragraph says all that there is to say about two entries.
 func alike(a, b cephv1.OSDReplacement) bool {
-	sameState := a.Node == b.Node && phaseText(a) == phaseText(b) && a.WaitingFor == b.WaitingFor
+	sameState := a.Node == b.Node && phaseText(a) == phaseText(b) && a.WaitingFor == b.WaitingFor && slices.Equal(a.Remedy, b.Remedy)
 	hasFigures := a.Progress != "" || b.Progress != "" || a.Forecast != nil || b.Forecast != nil
 	return sameState && !hasFigures && a.Phase != cephv1.OSDReplacementRefused
 }
@@ -77,7 +76,8 @@ func writeEntry(page display.Page, c *cephv1.CephCluster, entry cephv1.OSDReplac
 
 	if entry.Phase == cephv1.OSDReplacementRefused {
 		page.Marked(display.Problem, heading)
-		writeRefusal(body, c.Namespace, entry.WaitingFor)
+		body.Text(entry.WaitingFor)
+		plugin.WriteRemedy(body, entry.Remedy)
 
 		// A migration is requested by the spec or an annotation, and has no command.
 		if operation := spec.Operation(entry.Operation); operation != spec.Migrate {
@@ -88,31 +88,12 @@ func writeEntry(page display.Page, c *cephv1.CephCluster, entry cephv1.OSDReplac
 	}
 
 	page.Marked(display.Strong, heading)
-	plugin.WriteMessage(body, c.Namespace, entry.WaitingFor)
+	if entry.WaitingFor != "" {
+		body.Text(entry.WaitingFor)
+	}
+	plugin.WriteRemedy(body, entry.Remedy)
 	if f := entry.Forecast; f != nil {
 		body.Text(fmt.Sprintf("%s to move; the other OSDs are then %d%% full", kit.Bytes(float64(f.BytesToMove)), f.UsedPercentAfter))
-	}
-}
-
-// replaceCommand matches the commands that the operator's refusals offer.
-var replaceCommand = regexp.MustCompile(`(kubectl castellan osd replace(?: \d+)+(?: --(?:metadata|same-disk|one-copy-fewer|accept-loss))*)[,;]? ?`)
-
-// writeRefusal writes the text of a refusal, with each command on a line of its own so that it can be copied. Unlike other
-// messages, a refusal does not mark its remedy, and it may quote an untrusted node. So only the commands that replaceCommand
-// matches are set apart. A forged one does little harm, because each asks before it takes a working OSD out.
-func writeRefusal(page display.Page, namespace, text string) {
-	for {
-		match := replaceCommand.FindStringSubmatchIndex(text)
-		if match == nil {
-			plugin.WriteMessage(page, namespace, text)
-			return
-		}
-
-		before := text[:match[0]]
-		command := text[match[2]:match[3]] // without the punctuation that follows it
-		page.Text(before)
-		page.Command(plugin.ForUser(command, namespace))
-		text = text[match[1]:]
 	}
 }
 

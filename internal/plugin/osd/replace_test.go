@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -337,20 +338,20 @@ func TestWatchOutlastsTheRefusalOfOneOfSeveralOSDs(t *testing.T) {
 
 func TestReplaceStatusFitsATerminal(t *testing.T) {
 	const pull = "pull the disk serial CL88E1DFA306, slot pci-0000:00:17.0-ata-2 on node node1 and insert a new one"
-	const refusal = "osd.0 cannot be drained: only 2 hosts are left; add a host; or confirm running with one copy fewer: " +
-		"run kubectl castellan osd replace 0 --one-copy-fewer, or set the annotation"
+	const refusal = "osd.0 cannot be drained: only 2 hosts are left"
+	waysOn := advice.Do("add a host").Then("or confirm running with one copy fewer").Plugin("storage", "osd replace 0 --one-copy-fewer")
 	w := plugintest.NewWorld(t)
 	w.Plugin.Now = func() time.Time { return now }
 	awaitsSwap := func(id int) cephv1.OSDReplacement {
 		return cephv1.OSDReplacement{
 			ID: id, Node: "node1", Phase: cephv1.OSDReplacementReadyForSwap, Since: ago(43 * time.Second),
-			WaitingFor: cephv1.WithHint(pull, "keep the old disk until all PGs are clean"),
+			WaitingFor: pull, Remedy: advice.Do("keep the old disk until all PGs are clean"),
 		}
 	}
 	w.Report(
 		awaitsSwap(4),
 		awaitsSwap(5),
-		cephv1.OSDReplacement{ID: 0, Phase: cephv1.OSDReplacementRefused, WaitingFor: refusal},
+		cephv1.OSDReplacement{ID: 0, Phase: cephv1.OSDReplacementRefused, WaitingFor: refusal, Remedy: waysOn},
 		cephv1.OSDReplacement{
 			ID: 2, Node: "node2", Operation: string(spec.Remove), Phase: cephv1.OSDReplacementDraining, Since: ago(time.Hour),
 			WaitingFor: "its data is being moved to other OSDs", Progress: "42% (118 of 281 PGs left)",
@@ -363,10 +364,10 @@ func TestReplaceStatusFitsATerminal(t *testing.T) {
 	}
 
 	want := `osd.0: Refused
-  osd.0 cannot be drained: only 2 hosts are left; add a host; or confirm running with one copy
-  fewer: run
-    kubectl castellan -n storage osd replace 0 --one-copy-fewer
-  or set the annotation
+  osd.0 cannot be drained: only 2 hosts are left
+  Do: add a host
+      or confirm running with one copy fewer:
+        kubectl castellan -n storage osd replace 0 --one-copy-fewer
   To withdraw the request, run:
     kubectl castellan -n storage osd replace cancel 0
 
@@ -386,13 +387,10 @@ osd.4, osd.5: ReadyForSwap for 43s
 
 // Without its flag or its namespace, a pasted command would ask for something else, or act on another cluster.
 func TestReplaceStatusPrintsWholeCommands(t *testing.T) {
-	const command = "kubectl castellan osd replace 5 --same-disk"
-	for phase, waitingFor := range map[cephv1.OSDReplacementPhase]string{
-		cephv1.OSDReplacementRefused:  "go on with " + command + "; or cancel it",
-		cephv1.OSDReplacementDraining: cephv1.WithHint("its store is damaged", "run "+command),
-	} {
+	rebuild := advice.Do("go on").Plugin("storage", "osd replace 5 --same-disk").Then("or cancel it")
+	for _, phase := range []cephv1.OSDReplacementPhase{cephv1.OSDReplacementRefused, cephv1.OSDReplacementDraining} {
 		w := plugintest.NewWorld(t)
-		w.Report(cephv1.OSDReplacement{ID: 5, Phase: phase, WaitingFor: waitingFor})
+		w.Report(cephv1.OSDReplacement{ID: 5, Phase: phase, WaitingFor: "its store is damaged", Remedy: rebuild})
 
 		status, err := ReplaceStatus(t.Context(), w.Plugin, w.Target())
 		if err != nil {

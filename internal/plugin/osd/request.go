@@ -136,7 +136,7 @@ func (o OSD) checkDeployment() error {
 // under way, the label is expected, because the operator sets it too.
 func (o OSD) checkNotPaused() error {
 	if o.Deployment.Labels[names.DoNotReconcileLabel] != "" && !o.underway() {
-		return fmt.Errorf("the label %s is set on the Deployment %s, so the operator would not act: remove it with kubectl -n %s label deployment %s %s-",
+		return fmt.Errorf("the label %s is set on the Deployment %s, so the operator would not act: remove it with `kubectl -n %s label deployment %s %s-`",
 			names.DoNotReconcileLabel, o.Deployment.Name, o.Deployment.Namespace, o.Deployment.Name, names.DoNotReconcileLabel)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
@@ -33,7 +34,7 @@ func (v View) capacityFields() (fields []display.Field) {
 		fields = append(fields, display.Field{
 			Label:  "Kept buckets",
 			Value:  fmt.Sprintf("%s in %d bucket(s) of deleted claims", kit.Bytes(float64(v.KeptBytes)), v.KeptBuckets),
-			Remedy: "to list them, run kubectl castellan -n " + v.Cluster.Namespace + " bucket ls",
+			Remedy: advice.Do("to list them").Plugin(v.Cluster.Namespace, "bucket ls"),
 		})
 	}
 	if v.SingleFault != nil {

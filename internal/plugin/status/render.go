@@ -110,18 +110,20 @@ func (v View) healthFields() []display.Field {
 	}
 
 	if stop := cephv1.FindCondition(status.Conditions, names.ConditionStopped); stop != nil {
-		fields = append(fields, v.conditionField("Stop", stop))
+		fields = append(fields, v.conditionFields("Stop", *stop)...)
 	}
 	if maintenance := cephv1.FindCondition(status.Conditions, names.ConditionNodeMaintenance); maintenance != nil {
-		fields = append(fields, v.conditionField("Maintenance", maintenance))
+		fields = append(fields, v.conditionFields("Maintenance", *maintenance)...)
 	}
 	return fields
 }
 
-// conditionField shows the message of a condition as a warning, and its remedy below that.
-func (v View) conditionField(label string, condition *cephv1.Condition) display.Field {
-	message, hint := cephv1.SplitHint(condition.Message)
-	return display.Field{Label: label, Value: message, Severity: display.Warning, Remedy: plugin.ForUser(hint, v.Cluster.Namespace)}
+// conditionFields shows what a condition reports as warnings, each with its remedy below it.
+func (v View) conditionFields(label string, condition cephv1.Condition) (fields []display.Field) {
+	for _, problem := range plugin.ConditionProblems(v.Cluster, condition) {
+		fields = append(fields, display.Field{Label: label, Value: problem.Statement(), Severity: display.Warning, Remedy: problem.Remedy})
+	}
+	return fields
 }
 
 // healthField names Ceph's health checks only by their codes, because the causes explain them.

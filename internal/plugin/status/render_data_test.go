@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
@@ -23,18 +24,19 @@ func TestDamagedPGsAreNotCalledClean(t *testing.T) {
 }
 
 func TestCommandsOfStopAndMaintenanceHaveTheirOwnLine(t *testing.T) {
-	message := cephv1.WithHint("it waits", "to go on, run kubectl castellan -n ns cluster stop --force")
 	view := View{Cluster: &cephv1.CephCluster{}}
-	view.Cluster.Status.Conditions = []cephv1.Condition{
-		{Type: names.ConditionStopped, Message: message},
-		{Type: names.ConditionNodeMaintenance, Message: message},
+	status := &view.Cluster.Status
+	for _, condition := range []string{names.ConditionStopped, names.ConditionNodeMaintenance} {
+		problem := cephv1.Problem{Type: condition, Message: "it waits", Remedy: advice.Do("to go on").Plugin("ns", "cluster stop --force")}
+		status.Problems = append(status.Problems, problem)
+		status.Conditions = append(status.Conditions, cephv1.Condition{Type: cephv1.ConditionType(condition), Message: problem.String()})
 	}
 
 	var out strings.Builder
 	display.NewPage(&out).Fields(view.healthFields()...)
 
 	for _, label := range []string{"Stop", "Maintenance"} {
-		want := label + ` +it waits\n +to go on, run\n +kubectl castellan -n ns cluster stop --force\n`
+		want := label + ` +it waits\n +to go on:\n +kubectl castellan -n ns cluster stop --force\n`
 		if !regexp.MustCompile(want).MatchString(out.String()) {
 			t.Errorf("the fields are:\n%s\nwant a match of %q", &out, want)
 		}

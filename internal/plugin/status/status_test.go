@@ -20,6 +20,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -60,7 +61,7 @@ func golden(t *testing.T, name, got string) {
 func answerWithDownOSDs(problems int) why.Answer {
 	a := why.Answer{State: why.Problem, Chain: &why.Finding{Subject: "CephCluster rook-ceph/rook-ceph", State: why.Problem}}
 	for id := range problems {
-		a.RootCauses = append(a.RootCauses, why.Finding{Subject: fmt.Sprint("osd.", id), Message: "down", Remedy: "start it"})
+		a.RootCauses = append(a.RootCauses, why.Finding{Subject: fmt.Sprint("osd.", id), Message: "down", Steps: advice.Do("start it")})
 	}
 	return a
 }

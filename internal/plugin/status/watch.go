@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -24,8 +26,9 @@ type poll struct {
 	done bool
 	// progress and timeLeft are set during an upgrade.
 	progress, timeLeft string
-	// state says what the operator is doing or waiting for. command, if set, is what the user can run if that state lasts.
-	state, command string
+	// state says what the operator is doing or waiting for. remedy is what the user can do about that.
+	state  string
+	remedy advice.Remedy
 	// deployments is the number of Deployments that were read. The interval between polls grows with it.
 	deployments int
 }
@@ -49,6 +52,13 @@ func pollRollouts(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (
 	}
 
 	result := poll{state: cmp.Or(cluster.Status.Message, "waiting for the operator"), deployments: len(all)}
+	if problem, found := mainProblem(cluster); found {
+		result.state = problem.Statement()
+		if !plugin.InProgress(problem, p.Now()) {
+			result.remedy = problem.Remedy
+		}
+	}
+
 	stages := rollout.Upgrade(ctx, p.Client, cluster, all, p.Now())
 	if stages != nil {
 		result.progress, result.timeLeft = upgradeLine(stages)
@@ -60,8 +70,7 @@ func pollRollouts(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (
 	// An upgrade is under way, and only the daemons of another resource are left.
 	case stages != nil && settled(cluster):
 		kind := strings.ToLower(firstPendingStage(stages).Type.Row().OwnerKind)
-		result.state = "waiting for the daemons of a " + kind + "; if this lasts, run:"
-		result.command = "kubectl castellan -n " + cluster.Namespace + " why " + kind + "/NAME"
+		result.state = "waiting for the daemons of a " + kind
 	case stages != nil:
 		// An upgrade is under way. The state stays the CephCluster's message, which names the daemon or the obstacle.
 	case settled(cluster) && len(restarting) == 0:
@@ -74,14 +83,25 @@ func pollRollouts(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (
 	return result, nil
 }
 
-// show writes the state if it has changed, and updates the line of progress.
-func (v poll) show(log *display.Log, namespace string) {
-	if log.Changed("state", v.state) {
-		page := log.Page()
-		plugin.WriteMessage(page, namespace, v.state)
-		if v.command != "" {
-			page.Command(v.command)
+// mainProblem returns the problem that keeps a cluster from being ready, or else the first that degrades it or is work in progress.
+func mainProblem(cluster *cephv1.CephCluster) (cephv1.Problem, bool) {
+	// A summary has the reason of its first problem, which is stored under the component or condition that reports it.
+	problems := kube.Problems(cluster)
+	for _, summary := range []cephv1.ConditionType{names.ConditionReady, names.ConditionDegraded, names.ConditionProgressing} {
+		reason := string(plugin.ConditionOf(cluster, summary).Reason)
+		if i := slices.IndexFunc(problems, func(p cephv1.Problem) bool { return p.Reason == reason }); i >= 0 {
+			return problems[i], true
 		}
+	}
+	return cephv1.Problem{}, false
+}
+
+// show writes the state if it has changed, and updates the line of progress.
+func (v poll) show(log *display.Log) {
+	if log.Changed("state", v.state+v.remedy.String()) {
+		page := log.Page()
+		page.Text(v.state)
+		plugin.WriteRemedy(page, v.remedy)
 	}
 
 	if v.progress != "" {
@@ -104,12 +124,11 @@ func Watch(ctx context.Context, p *plugin.Plugin, target plugin.Target) error {
 		case latest.done, err != nil && first, apierrors.IsNotFound(err):
 			return cmp.Or(log.End(), err)
 		case err != nil:
-			// An empty hint keeps any part of the error from being shown as a remedy.
-			latest = poll{state: cephv1.WithHint("status unavailable: "+err.Error(), "")}
+			latest = poll{state: "status unavailable: " + err.Error()}
 		}
 
 		if ctx.Err() == nil {
-			latest.show(log, c.Namespace)
+			latest.show(log)
 		}
 		if err := log.Err(); err != nil {
 			return err

@@ -27,14 +27,14 @@ func (r *run) cleanUp(ctx context.Context, interrupted bool) Check {
 	return r.measure(ctx, Check{Name: "clean up"}, func(check *Check) error {
 		var remarks []string
 		if unbound := r.awaitProvisioning(ctx, interrupted); unbound != "" {
-			remarks = append(remarks, "if Ceph still creates a volume for "+unbound+", kubectl castellan volume ls shows it as orphaned")
+			remarks = append(remarks, "if Ceph still creates a volume for "+unbound+", `kubectl castellan volume ls` shows it as orphaned")
 		}
 
 		err := r.Await(ctx, func(ctx context.Context) (string, error) {
 			return retrying("", client.IgnoreNotFound(r.Client.Delete(ctx, r.namespace, client.Preconditions{UID: &r.namespace.UID})))
 		})
 		if err != nil {
-			return fmt.Errorf("%w. Run kubectl delete namespace %s", err, r.namespace.Name)
+			return fmt.Errorf("%w. Run `kubectl delete namespace %s`", err, r.namespace.Name)
 		}
 
 		// Wait until the namespace is gone or empty, and then until its volumes are gone too. namespace remains set if it is

@@ -133,7 +133,7 @@ func selectClasses(all []storagev1.StorageClass, names []string) ([]storagev1.St
 	}
 
 	if len(missing) > 0 {
-		return nil, fmt.Errorf("there is no StorageClass %s with a provisioner of Ceph: see kubectl get storageclass", missing[0])
+		return nil, fmt.Errorf("there is no StorageClass %s with a provisioner of Ceph: see `kubectl get storageclass`", missing[0])
 	}
 	if len(selected) == 0 {
 		return nil, errors.New("there is no StorageClass with a provisioner of Ceph: create one, as the cluster chart does")
@@ -149,7 +149,7 @@ func (r *run) mentionOtherRuns(ctx context.Context) error {
 	}
 	for _, other := range list.Items {
 		if other.DeletionTimestamp == nil {
-			r.Progress("Namespace %[1]s is from another run. If that was killed: kubectl delete namespace %[1]s", other.Name)
+			r.Progress("Namespace %[1]s is from another run. If that was killed: `kubectl delete namespace %[1]s`", other.Name)
 		}
 	}
 	return nil

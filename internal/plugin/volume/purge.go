@@ -87,7 +87,7 @@ func (d Deletion) findStored(ctx context.Context, p *plugin.Plugin) (none unclai
 		if name == d.PVC.Name {
 			exact = append(exact, candidate)
 		}
-		commands = append(commands, purgeCommand(name)+" (created "+attach.FormatTime(candidate.created())+")")
+		commands = append(commands, "`"+purgeCommand(name)+"` (created "+attach.FormatTime(candidate.created())+")")
 	}
 
 	// A volume with the whole name needs no search for others, because only its mirror can have that name too.
@@ -102,7 +102,7 @@ func (d Deletion) findStored(ctx context.Context, p *plugin.Plugin) (none unclai
 	case len(commands) > 0:
 		return none, fmt.Errorf("purge takes the whole name that a volume is stored as, and %s may mean: %s", d.PVC.Name, kit.FewOf(commands, "; "))
 	}
-	return none, fmt.Errorf("no volume is kept under the name %s: see what follows \"stored as\" in kubectl castellan volume ls --deleted", d.PVC.Name)
+	return none, fmt.Errorf("no volume is kept under the name %s: see what follows \"stored as\" in `kubectl castellan volume ls --deleted`", d.PVC.Name)
 }
 
 // storedAs returns the volume's whole name in Ceph.

@@ -74,7 +74,7 @@ func PurgeAll(ctx context.Context, p *plugin.Plugin, confirm string, consumers .
 		return plugin.Done("%s", done), nil
 	}
 	p.Progress("%s", done)
-	return none, fmt.Errorf("%d volume(s) stay: %s. Run the command again once that is solved, or keep a volume for good with kubectl label pv NAME %s-",
+	return none, fmt.Errorf("%d volume(s) stay: %s. Run the command again once that is solved, or keep a volume for good with `kubectl label pv NAME %s-`",
 		len(all.kept), kit.FewOf(all.reasons, "; "), names.RetentionLabel)
 }
 
@@ -132,7 +132,7 @@ func findProtectedPVCs(ctx context.Context, c client.Reader) (protected []*corev
 	}
 	for _, class := range classes.Items {
 		if volumes.KeepsDeleted(&class) {
-			return nil, fmt.Errorf("StorageClass %[1]s still protects its volumes: run kubectl annotate storageclass %[1]s %[2]s-",
+			return nil, fmt.Errorf("StorageClass %[1]s still protects its volumes: run `kubectl annotate storageclass %[1]s %[2]s-`",
 				class.Name, names.KeepDeletedAnnotation)
 		}
 	}

@@ -152,7 +152,7 @@ func TestPurgeTakesOnlyTheWholeName(t *testing.T) {
 			s.addOrphan("image", "data")
 			outcome, err := Purge(t.Context(), s.p, storedAs(name), confirmPurge)
 			s.checkKept("pvc-old", outcome, err)
-			if want := "kubectl castellan volume purge p/" + orphanName + " (created"; err == nil || !strings.Contains(err.Error(), want) {
+			if want := "kubectl castellan volume purge p/" + orphanName + "` (created"; err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("purge %s with %d PersistentVolume(s) returned %v, want %q", name, len(objects), err, want)
 			}
 		}

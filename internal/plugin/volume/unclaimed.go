@@ -49,7 +49,7 @@ func (d Deletion) matches(pv *corev1.PersistentVolume) bool {
 }
 
 func (d Deletion) notFound() error {
-	return fmt.Errorf("no volume is kept for a deleted PVC %s: see kubectl castellan volume ls --deleted", d.PVC)
+	return fmt.Errorf("no volume is kept for a deleted PVC %s: see `kubectl castellan volume ls --deleted`", d.PVC)
 }
 
 // unclaimed is a volume that no PVC uses. It has either a PersistentVolume, or the record of an orphan.

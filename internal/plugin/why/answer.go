@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -97,7 +98,7 @@ func (f *Finding) rankedCauses(roots []Finding) (causes []Finding) {
 			root.Affects = slices.Insert(root.Affects, 0, kit.Few(others)+": likewise")
 		}
 		for _, other := range affected {
-			root.Tip = cmp.Or(root.Tip, other.effect.tip)
+			root.setTip(other.effect.tip)
 		}
 
 		rank := urgencyOf(&root, affected)
@@ -194,7 +195,7 @@ type effect struct {
 	// replaces the line of each mon.
 	supersedesPrefix string
 	// tip, if set, is a remedy that becomes the Tip of the cause.
-	tip string
+	tip advice.Remedy
 }
 
 // describeEffects returns a line for each way in which subjects are affected, such as "osd.4, osd.5: down".

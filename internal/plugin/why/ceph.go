@@ -18,12 +18,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
-	"github.com/castellan-storage/castellan/internal/ceph/health"
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/health"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
@@ -102,22 +102,22 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	}
 	if state.noQuorum {
 		state.failure = f.is(Problem, "the mons do not answer the operator").
-			suggest("open " + health.MonPorts + " between the mons' nodes and from the operator's pod to them, in firewalls and NetworkPolicies").
+			suggest(advice.Do("open " + health.MonPorts + " between the mons' nodes and from the operator's pod to them, in firewalls and NetworkPolicies")).
 			needs(q.downDaemons(namespace, "mon")...)
 
 		// The usual remedies for a mon or a node that is gone, such as its removal, need a quorum.
 		if len(q.outage(namespace, "mon").ids) > 1 {
-			f.effect.tip = "if most mons are gone for good, first restore the quorum: " + names.DocsURL + "operations/mons.md"
+			f.effect.tip = advice.Do("if most mons are gone for good, first restore the quorum").Guide("operations/mons.md")
 		}
 
 		// A cause that the operator has identified replaces the list of mons that are down: a repair, changed addresses or a
 		// rejected key. If there is no cause and no mon is down, the message gets the best detail that is known.
 		if known := cmp.Or(q.monRepair(namespace), q.movedMons(namespace)); known != nil { // the pods of moved mons may still look ready
 			f.DependsOn = []*Finding{known}
-			f.effect.tip = ""
+			f.effect.tip = nil
 		} else if cl := q.cephCluster(namespace); cl != nil && adminKeyRejected(cl) {
 			f.is(Problem, "the mons reject the operator's key, as after restoring an old backup")
-			f.replaceRemedy("kubectl castellan -n %s mons recover-keys", namespace)
+			f.replaceRemedy(advice.Do("recover the keys").Plugin(namespace, "mons recover-keys"))
 			f.DependsOn = nil
 		} else if cl != nil && len(f.DependsOn) == 0 && cl.Status.Phase != cephv1.ConditionReady && cl.Status.Phase != cephv1.ConditionConnected {
 			f.Message += ": " + cl.Status.Message
@@ -145,7 +145,7 @@ func (q *inquiry) ceph(namespace string) *cephState {
 
 // adminKeyRejected reports whether the mons reject the operator's admin key.
 func adminKeyRejected(cl *cephv1.CephCluster) bool {
-	r := plugin.FindReport(cl, names.ConditionReady)
+	r := findReport(cl, names.ConditionReady)
 	return r != nil && r.Reason == "AdminKeyRejected"
 }
 
@@ -328,8 +328,8 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 		return f
 	}
 	if cl := q.cephCluster(namespace); cl != nil {
-		for _, r := range plugin.Reports(cl) {
-			if r.Object == f.Subject {
+		for _, r := range reportsOf(cl) {
+			if r.Subject == f.Subject {
 				f.needs(reportFinding(cl, r))
 			}
 		}
@@ -394,7 +394,7 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 
 		// This comes before the present state, which changes every few seconds while an OSD is flapping.
 		if flap := q.flapping(pod); flap != nil && flap.State == Problem && q.node(nodeOf(pod), ignoreCordon).State == OK {
-			return f.is(Problem, "%s", flap.Message).suggest(flap.remedy())
+			return f.is(Problem, "%s", flap.Message).suggest(flap.Steps)
 		}
 	}
 
@@ -449,7 +449,7 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 	case kind == "mon":
 		f.is(OK, "in quorum")
 	case inTree && node.Reweight == 0:
-		f.is(Warning, "up but out, so it gets no data").suggest("unless that is intended, mark it in: kubectl castellan -n %s ceph osd in %s", namespace, id)
+		f.is(Warning, "up but out, so it gets no data").suggest(advice.Do("unless that is intended, mark it in").Plugin(namespace, "ceph osd in %s", id))
 	case inTree && node.CrushWeight == 0:
 		q.markWeightless(f, namespace, node.ID)
 	}
@@ -457,24 +457,24 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 }
 
 // withoutDeployment returns the remedy for a daemon that Ceph knows, and that has no Deployment.
-func withoutDeployment(namespace, kind, id string) advice.Text {
+func withoutDeployment(namespace, kind, id string) advice.Remedy {
 	if kind != "osd" {
-		return advice.Format("the operator creates it, or says why not: kubectl castellan -n %s status", namespace)
+		return advice.Do("the operator creates it, or says why not").Plugin(namespace, "status")
 	}
-	return advice.Format("attach its disk to a storage node; if the disk is gone for good, remove the OSD: kubectl castellan -n %s osd remove %s", namespace, id)
+	return advice.Do("attach its disk to a storage node").Then("if the disk is gone for good, remove the OSD").Plugin(namespace, "osd remove %s", id)
 }
 
 // unreachableRemedy returns the remedy for a daemon whose pod runs, although Ceph considers it down. pod may be nil.
-func (q *inquiry) unreachableRemedy(namespace, kind string, pod *corev1.Pod) advice.Text {
+func (q *inquiry) unreachableRemedy(namespace, kind string, pod *corev1.Pod) advice.Remedy {
 	if kind == "osd" && slices.Contains(q.ceph(namespace).osdMap.FlagsSet, "noup") {
-		return advice.Format("the flag noup keeps it down: kubectl castellan -n %s ceph osd unset noup", namespace)
+		return advice.Do("the flag noup keeps it down").Plugin(namespace, "ceph osd unset noup")
 	}
 
 	if pod == nil {
-		return ""
+		return nil
 	}
 	if running := mainContainer(pod).State.Running; running != nil && q.Now().Sub(running.StartedAt.Time) < time.Minute {
-		return "wait a minute and ask again, because it has only just started"
+		return advice.Do("wait a minute and ask again, because it has only just started")
 	}
 	if kind != "osd" {
 		return networkRemedy(nodeOf(pod), health.MonPorts)
@@ -482,7 +482,7 @@ func (q *inquiry) unreachableRemedy(namespace, kind string, pod *corev1.Pod) adv
 
 	remedy := networkRemedy(nodeOf(pod), health.OSDPorts)
 	if cl := q.cephCluster(namespace); cl != nil && cl.Spec.Storage.FlappingRestartIntervalHours > 0 {
-		remedy += advice.Format("; then end the pause of spec.storage.flappingRestartIntervalHours: kubectl -n %s delete pod %s", namespace, pod.Name)
+		return remedy.Then("then end the pause of spec.storage.flappingRestartIntervalHours").Kubectl(namespace, "delete pod %s", pod.Name)
 	}
 	return remedy
 }
@@ -500,8 +500,8 @@ func (q *inquiry) markWeightless(f *Finding, namespace string, id int) {
 
 	for _, n := range usage {
 		if n.ID == id && n.KB > 0 {
-			f.suggest("unless that is intended, give it its size in TiB: kubectl castellan -n %s ceph osd crush reweight osd.%d %.4f",
-				namespace, id, float64(n.KB)/(1<<30))
+			f.suggest(advice.Do("unless that is intended, give it its size in TiB").
+				Plugin(namespace, "ceph osd crush reweight osd.%d %.4f", id, float64(n.KB)/(1<<30)))
 		}
 	}
 }
@@ -510,7 +510,7 @@ func (q *inquiry) markWeightless(f *Finding, namespace string, id int) {
 func (q *inquiry) movedMons(namespace string) *Finding {
 	return q.memoized("moved mons "+namespace, func() *Finding {
 		cl := q.cephCluster(namespace)
-		if r := plugin.FindReport(cl, names.ComponentMon); r != nil && r.Reason == "MonAddressChanged" {
+		if r := findReport(cl, names.ComponentMon); r != nil && r.Reason == "MonAddressChanged" {
 			return reportedProblem(cl, *r)
 		}
 		return nil
@@ -520,7 +520,7 @@ func (q *inquiry) movedMons(namespace string) *Finding {
 // unresponsiveMgr returns the operator's report of an active mgr that does not answer, or nil.
 func (q *inquiry) unresponsiveMgr(namespace string) *Finding {
 	cl := q.cephCluster(namespace)
-	if r := plugin.FindReport(cl, names.ConditionMgrUnresponsive); r != nil {
+	if r := findReport(cl, names.ConditionMgrUnresponsive); r != nil {
 		return reportedProblem(cl, *r)
 	}
 	return nil
@@ -535,7 +535,7 @@ func (q *inquiry) mgrProblem(namespace string) *Finding {
 		return nil
 	}
 	return q.newCephFinding(namespace, "mgr").is(Problem, "none is active").
-		suggest("a standby takes over within a minute; if none does, restart the mgrs: kubectl -n %s delete pod -l app=rook-ceph-mgr", namespace).
+		suggest(advice.Do("a standby takes over within a minute; if none does, restart the mgrs").Kubectl(namespace, "delete pod -l app=rook-ceph-mgr")).
 		needs(q.downDaemons(namespace, "mgr")...)
 }
 
@@ -562,9 +562,9 @@ func (q *inquiry) offlineFilesystems(namespace, own string) (findings []*Finding
 		f := q.newCephFinding(namespace, "filesystem "+mdsMap.FSName).
 			is(Problem, "is offline; requests for its volumes hang the mgr's volumes module for all filesystems")
 		if _, found := q.get("CephFilesystem", namespace, mdsMap.FSName, &cephv1.CephFilesystem{}); found {
-			f.suggest("kubectl castellan -n %s why cephfilesystem/%s", namespace, mdsMap.FSName)
+			f.suggest(advice.Do("find the cause").Plugin(namespace, "why cephfilesystem/%s", mdsMap.FSName))
 		}
-		findings = append(findings, f.suggest("apply CephFilesystem %s again, and delete its volumes before you delete it", mdsMap.FSName))
+		findings = append(findings, f.suggest(advice.Do("apply CephFilesystem %s again, and delete its volumes before you delete it", mdsMap.FSName)))
 	}
 	return findings
 }

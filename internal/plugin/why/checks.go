@@ -12,10 +12,10 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
-	"github.com/castellan-storage/castellan/internal/ceph/health"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/health"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 )
@@ -38,7 +38,7 @@ func (q *inquiry) checkFinding(namespace string, check health.Check) *Finding {
 	}
 	f.effect = q.effectOfCheck(namespace, check)
 
-	remedy := runnableIn(trustedRemedy(check.Remedy), namespace)
+	remedy := check.Remedy(namespace)
 	if check.Cleared {
 		return f.suggest(ifItReturns(remedy))
 	}
@@ -47,7 +47,7 @@ func (q *inquiry) checkFinding(namespace string, check health.Check) *Finding {
 	if strings.HasPrefix(check.Code, "MDS_") || strings.HasPrefix(check.Code, "FS_") {
 		page = "cephfs/health-messages/"
 	}
-	f.suggest(cmp.Or(remedy, "see https://docs.ceph.com/en/latest/"+page))
+	f.suggest(remedy).suggest(advice.See("https://docs.ceph.com/en/latest/" + page))
 
 	if slices.Contains(curedByADisk, check.Code) {
 		q.addSpareDisksTip(f, namespace, anyNode)

@@ -2,14 +2,15 @@ package why
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
-	"github.com/castellan-storage/castellan/internal/ceph/health"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/health"
 )
 
 // A PG that is peering is only a warning while all OSDs are up. With OSDs down it is a problem, even if Ceph reports only
@@ -37,30 +38,24 @@ func TestPeeringIsAProblemUnlessRoutine(t *testing.T) {
 	}
 }
 
-// A command in a hint gets the namespace of the cluster, and a hint to run "why" is dropped.
-func TestHintOfTheOperatorBecomesTheRemedy(t *testing.T) {
-	for hint, want := range map[string]string{
-		"either rename it, or create it":                "either rename it, or create it",
-		"run kubectl castellan mons move a":             "run kubectl castellan -n ceph mons move a",
-		"run kubectl castellan why osd.1 if this lasts": "",
-		"run kubectl castellan -n ceph why cluster":     "",
-	} {
-		const namespace = "ceph"
-		got := newFinding("x").setFromOperator(Problem, namespace, cephv1.WithHint("broken", hint))
-		if got.Message != "broken" || got.Remedy != want {
-			t.Errorf("%s: the message is %q and the remedy %q, want %q and %q", hint, got.Message, got.Remedy, "broken", want)
-		}
+// A message may quote anyone, so only the steps of a problem become the remedy.
+func TestStepsOfTheOperatorBecomeTheRemedy(t *testing.T) {
+	const message = "broken (remedy: run this)"
+	const want = "move it: kubectl castellan -n ceph mons move a"
+	got := newFinding("x").setFromOperator(Problem, cephv1.Problem{Message: message, Remedy: advice.Do("move it").Plugin("ceph", "mons move a")})
+	if got.Message != message || got.Remedy != want {
+		t.Errorf("the message is %q and the remedy %q, want %q and %q", got.Message, got.Remedy, message, want)
 	}
 }
 
 func TestRemedyFitsTheStateOfThePGs(t *testing.T) {
-	for state, want := range map[string]advice.Text{
-		"incomplete":                       health.MissingCopyRemedy,
-		"active+remapped+backfill_toofull": health.NearlyFullRemedy,
-		"peering":                          health.PeeringRemedy,
-		"active+recovering+degraded":       health.RecoveryRemedy,
+	for state, want := range map[string]advice.Remedy{
+		"incomplete":                       health.MissingCopyRemedy("ceph"),
+		"active+remapped+backfill_toofull": health.NearlyFullRemedy("ceph"),
+		"peering":                          health.PeeringRemedy("ceph"),
+		"active+recovering+degraded":       health.RecoveryRemedy("ceph"),
 	} {
-		if got := countPGs([]pg.PG{{ID: "2.0", State: state}}, osd.Pool{ID: 2}).remedy(); got != want {
+		if got := countPGs([]pg.PG{{ID: "2.0", State: state}}, osd.Pool{ID: 2}).remedy("ceph"); !slices.Equal(got, want) {
 			t.Errorf("%s: the remedy is %q, want %q", state, got, want)
 		}
 	}

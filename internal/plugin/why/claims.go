@@ -31,7 +31,8 @@ func (q *inquiry) pvc(namespace, name, node string) *Finding {
 	var pvc corev1.PersistentVolumeClaim
 	f, found := q.get("PersistentVolumeClaim", namespace, name, &pvc)
 	if f.absent {
-		f.replaceRemedy("if it was deleted by mistake, see " + names.DocsURL + deletedByMistake + "; otherwise create it, or correct the name that refers to it")
+		f.replaceRemedy(advice.Do("if it was deleted by mistake, get it back").Guide(deletedByMistake).
+			Then("otherwise create it, or correct the name that refers to it"))
 	}
 	if !found {
 		return f
@@ -45,8 +46,8 @@ func (q *inquiry) pvc(namespace, name, node string) *Finding {
 			q.deletedPVC(f, &pvc, v)
 		case pvc.Status.Phase == corev1.ClaimLost:
 			f.is(Problem, "Lost: its PersistentVolume %s was deleted, or belongs to another PVC", pvc.Spec.VolumeName).
-				suggest("keep the PVC, because the data may still be in Ceph, and create the PersistentVolume again as in " +
-					names.DocsURL + "operations/troubleshooting.md#a-pvc-is-lost")
+				suggest(advice.Do("keep the PVC, because the data may still be in Ceph, and create the PersistentVolume again").
+					Guide("operations/troubleshooting.md#a-pvc-is-lost"))
 		case pvc.Status.Phase == corev1.ClaimBound:
 			q.boundPVC(f, &pvc, v)
 		case pvc.Spec.VolumeName != "":
@@ -116,12 +117,12 @@ func isBlock(mode *corev1.PersistentVolumeMode) bool {
 // pendingPVC explains a PVC that waits for a new volume.
 func (q *inquiry) pendingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v volume) {
 	if v.Class == "" {
-		var remedy advice.Text = "create the PersistentVolume that it is meant for, or recreate the PVC with a StorageClass"
+		remedy := advice.Do("create the PersistentVolume that it is meant for, or recreate the PVC with a StorageClass")
 		if pvc.Spec.StorageClassName == nil { // only then may the field still be set
-			remedy = "make a StorageClass the default, or give the PVC one: kubectl -n {namespace} patch pvc {pvc} -p " +
-				`'{"spec":{"storageClassName":"` + advice.NameOr(q.classFor(f, pvc), "CLASS") + `"}}'`
+			remedy = advice.Do("make a StorageClass the default, or give the PVC one").
+				Kubectl(pvc.Namespace, `patch pvc %s -p '{"spec":{"storageClassName":"%s"}}'`, pvc.Name, advice.NameOr(q.classFor(f, pvc), "CLASS"))
 		}
-		f.is(Problem, "Pending: it has no StorageClass").suggest(v.expandRemedy(remedy))
+		f.is(Problem, "Pending: it has no StorageClass").suggest(remedy)
 		return
 	}
 
@@ -129,37 +130,38 @@ func (q *inquiry) pendingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	needed, why := neededDriver(pvc)
 	wrongDriver := v.kind != "" && needed != "" && (needed == csiv1.RBDDriver) != v.isBlockDriver()
 	if wrongDriver {
-		var remedy advice.Text = "create such a class as in docs/guides/file-storage.md or docs/guides/block-storage.md, and recreate the PVC with it"
+		remedy := advice.Do("create such a class, and recreate the PVC with it").Guide("guides/file-storage.md").Guide("guides/block-storage.md")
 		if other := q.classFor(f, pvc); other != "" {
-			remedy = "recreate the PVC, which has no data yet, with storageClassName " + advice.Name(other)
+			remedy = advice.Do("recreate the PVC, which has no data yet, with storageClassName %s", other)
 		}
-		f.is(Problem, "Pending: %s, and StorageClass %s has the driver %s", why, v.Class, v.Driver).suggest(v.expandRemedy(remedy))
+		f.is(Problem, "Pending: %s, and StorageClass %s has the driver %s", why, v.Class, v.Driver).suggest(remedy)
 		return
 	}
 
 	f.needs(q.class(v.Class), q.dataSource(pvc))
 	if q.awaitsConsumer(pvc) {
-		f.is(Warning, "Pending until a pod that uses it is scheduled").suggest("create that pod, without setting its nodeName").blockedByDependencies()
+		f.is(Warning, "Pending until a pod that uses it is scheduled").suggest(advice.Do("create that pod, without setting its nodeName")).blockedByDependencies()
 		return
 	}
 
 	events := q.events(f, pvc)
 	message := plugin.LastWarning(events)
-	var fallback advice.Text = "if you have just corrected the cause, wait up to five minutes for the next attempt; " +
-		"otherwise recreate the PVC with a class that is known to work, such as those of docs/guides/block-storage.md, " +
-		"and add your own settings one by one; the driver's log has details: {controller log}"
+	fallback := advice.Do("if you have just corrected the cause, wait up to five minutes for the next attempt").
+		Then("otherwise recreate the PVC with a class that is known to work, and add your own settings one by one").Guide("guides/block-storage.md").
+		Then("the driver's log has details").Command(diagnose.ControllerLog)
 	switch {
 	case v.Driver == "":
-		fallback = "the provisioner of StorageClass {class} is not one of Ceph's; start it, or correct its name {where}"
+		fallback = advice.Do("the provisioner of StorageClass {class} is not one of Ceph's; start it, or correct its name {where}")
 	case message != "":
 		// The provisioner has reported an error. If that is not a known one, the general remedy above applies.
 	case q.Now().Sub(pvc.CreationTimestamp.Time) < usualDelay:
-		fallback = "wait a few seconds while its volume is created"
+		fallback = advice.Do("wait a few seconds while its volume is created")
 	case len(withReason(events, "Provisioning")) > 0: // a provisioner that hangs says no more until its timeout of 150 s
 		fallback = diagnose.ControllerHangsRemedy
 	default:
 		message = "the provisioner has not begun to work on it"
-		fallback = "let the driver's controller pods reach the API server, with the RBAC of the chart ceph-csi-drivers; then restart them: {restart controller}"
+		fallback = advice.Do("let the driver's controller pods reach the API server, with the RBAC of the chart ceph-csi-drivers").
+			Then("then restart them").Command(restartController)
 	}
 	f.setFromMessage(Problem, "Pending", message, v, fallback)
 }
@@ -222,25 +224,25 @@ func (q *inquiry) unboundPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	switch field, value := mismatch(pvc, pv); {
 	case claimedByOther && pv.Status.Phase == corev1.VolumeBound && v.kind == csiv1.CephFSDriver && owner.Namespace != pvc.Namespace:
 		f.is(Problem, "Pending: PersistentVolume %s belongs to PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
-			suggest("delete this PVC; if the owner of namespace %s shares its files, they need a second PersistentVolume, as in "+
-				names.DocsURL+"guides/file-storage.md#use-the-same-files-in-another-namespace", owner.Namespace)
+			suggest(advice.Do("delete this PVC; if the owner of namespace %s shares its files, they need a second PersistentVolume", owner.Namespace).
+				Guide("guides/file-storage.md#use-the-same-files-in-another-namespace"))
 	case claimedByOther && pv.Status.Phase == corev1.VolumeBound:
 		f.is(Problem, "Pending: PersistentVolume %s belongs to PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
-			suggest("use that PVC, or recreate this one without spec.volumeName to get a new volume")
+			suggest(advice.Do("use that PVC, or recreate this one without spec.volumeName to get a new volume"))
 	case claimedByOther && owner.Namespace != pvc.Namespace:
 		// Anyone can name a volume in a PVC, so that shows no right to the data. There is no command to paste.
 		f.is(Problem, "Pending: PersistentVolume %s has the data of PVC %s/%s, of another namespace", pv.Name, owner.Namespace, owner.Name).
-			suggest("recreate this PVC without spec.volumeName to get a new volume; only if the owner of namespace %s gives its data away, "+
-				"name the new PVC in spec.claimRef of the PersistentVolume", owner.Namespace)
+			suggest(advice.Do("recreate this PVC without spec.volumeName to get a new volume; only if the owner of namespace %s gives its data away, "+
+				"name the new PVC in spec.claimRef of the PersistentVolume", owner.Namespace))
 	case claimedByOther:
 		f.is(Problem, "Pending: PersistentVolume %s is still reserved for the earlier PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
-			suggest(`to give this PVC the data of that one: kubectl patch pv %s -p `+
-				`'{"spec":{"claimRef":{"namespace":"%s","name":"%s","uid":null,"resourceVersion":null}}}'`, pv.Name, pvc.Namespace, pvc.Name)
+			suggest(advice.Do("to give this PVC the data of that one").Command(`kubectl patch pv %s -p `+
+				`'{"spec":{"claimRef":{"namespace":"%s","name":"%s","uid":null,"resourceVersion":null}}}'`, pv.Name, pvc.Namespace, pvc.Name))
 	case field != "":
 		f.is(Problem, "Pending: its %s does not fit PersistentVolume %s", field, pv.Name).
-			suggest("recreate the PVC, which is not bound yet, with the %s %s", field, value)
+			suggest(advice.Do("recreate the PVC, which is not bound yet, with the %s %s", field, value))
 	default:
-		f.is(Warning, "Pending").suggest("wait a few seconds while Kubernetes binds it").needs(q.pv(pv.Name, v)).blockedByDependencies()
+		f.is(Warning, "Pending").suggest(advice.Do("wait a few seconds while Kubernetes binds it")).needs(q.pv(pv.Name, v)).blockedByDependencies()
 	}
 }
 
@@ -270,10 +272,10 @@ func (q *inquiry) boundPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v volu
 	} else if modify := pvc.Status.ModifyVolumeStatus; modify != nil {
 		message := plugin.LastWarning(withReason(q.events(f, pvc), "VolumeModifyFailed"))
 		f.setFromMessage(Warning, "Bound, but lacks the VolumeAttributesClass "+modify.TargetVolumeAttributesClassName, message, v,
-			"create that class with parameters that the driver knows, or set spec.volumeAttributesClassName back")
+			advice.Do("create that class with parameters that the driver knows, or set spec.volumeAttributesClassName back"))
 	} else if message := q.currentWarning(f, pvc, time.Time{}); message != "" {
 		f.setFromMessage(Warning, "Bound, with a current warning", message, v,
-			"if applications have errors, restart the pods that use the PVC, which mounts it again")
+			advice.Do("if applications have errors, restart the pods that use the PVC, which mounts it again"))
 	}
 }
 
@@ -296,11 +298,13 @@ func (q *inquiry) growingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 		message := cmp.Or(conditions[corev1.PersistentVolumeClaimControllerResizeError], plugin.LastWarning(withReason(q.events(f, pvc), "VolumeResizeFailed")))
 		switch {
 		case v.Driver == "":
-			f.setFromMessage(Problem, what, message, v, "start or repair the resizer of the volume's driver, which is not one of Ceph's")
+			f.setFromMessage(Problem, what, message, v, advice.Do("start or repair the resizer of the volume's driver, which is not one of Ceph's"))
 		case message == "":
-			f.is(Warning, "%s", what).suggest(v.expandRemedy("wait a minute while it grows; if it does not, " + diagnose.ControllerHangsRemedy)).blockedByDependencies()
+			f.is(Warning, "%s", what).suggest(advice.Do("wait a minute while it grows").Otherwise(v.Fill(diagnose.ControllerHangsRemedy))).
+				blockedByDependencies()
 		default:
-			f.setFromMessage(Problem, what, message, v, "lower the request to a size just above the present one; the driver's log has details: {controller log}")
+			f.setFromMessage(Problem, what, message, v, advice.Do("lower the request to a size just above the present one").
+				Then("the driver's log has details").Command(diagnose.ControllerLog))
 		}
 		return
 	}
@@ -308,7 +312,7 @@ func (q *inquiry) growingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	what += ", because its filesystem has not grown yet"
 	running := slices.DeleteFunc(q.podsUsing(f, pvc.Namespace, pvc.Name), kube.PodEnded)
 	if len(running) == 0 {
-		f.is(Warning, "%s", what).suggest("start a pod that uses the PVC: the filesystem grows when it is mounted")
+		f.is(Warning, "%s", what).suggest(advice.Do("start a pod that uses the PVC: the filesystem grows when it is mounted"))
 		return
 	}
 
@@ -316,24 +320,23 @@ func (q *inquiry) growingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	const remount advice.Text = "stop the pods that use the PVC, and start them again: the filesystem also grows when it is mounted"
 	failures := withReason(q.events(f, running[0]), "VolumeResizeFailed", "FileSystemResizeFailed")
 	if message := cmp.Or(conditions[corev1.PersistentVolumeClaimNodeResizeError], plugin.LastWarning(failures)); message != "" {
-		f.setFromMessage(Problem, what, message, v, remount)
+		f.setFromMessage(Problem, what, message, v, advice.Do(remount))
 	} else {
-		f.is(Warning, "%s", what).suggest("wait two minutes for the kubelet; if it does not grow, %s", remount)
+		f.is(Warning, "%s", what).suggest(advice.Do("wait two minutes for the kubelet; if it does not grow, %s", remount))
 	}
 }
 
 // deletedByMistake is the guide to keeping the data of a deleted PVC.
 const deletedByMistake = "operations/troubleshooting.md#a-pvc-was-deleted-by-mistake"
 
-// keepData begins the remedy for a deletion that is yet to destroy a volume's data. volume.expandRemedy fills in {pv}.
-const keepData = `if the PVC was deleted by mistake, first keep its data with ` +
-	`kubectl patch pv {pv} -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}', ` +
-	"and see docs/" + deletedByMistake + "; otherwise "
+// keepData begins the remedy for a deletion that is yet to destroy a volume's data. Volume.Fill fills in {pv}.
+var keepData = advice.Do("if the PVC was deleted by mistake, first keep its data").
+	Command(`kubectl patch pv {pv} -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`).Guide(deletedByMistake)
 
 // deletedPVC explains what holds a PVC that is being deleted.
 func (q *inquiry) deletedPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v volume) {
 	if slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer) {
-		f.is(Problem, "deleted, and held for its data").suggest("recreate it, or replace its OSD or mon: see " + pvcguard.Guide)
+		f.is(Problem, "deleted, and held for its data").suggest(advice.Do("recreate it, or replace its OSD or mon").Guide(pvcguard.Guide))
 		return
 	}
 
@@ -346,25 +349,25 @@ func (q *inquiry) deletedPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	}
 
 	holder := "the finalizer " + kit.Few(pvc.Finalizers)
-	var remedy advice.Text = "start the program that has set that finalizer"
+	remedy := advice.Do("start the program that has set that finalizer")
 	switch {
 	case len(users) > 0:
 		holder = "pod " + kit.Few(users)
-		remedy = "delete those pods, or the workloads that create them"
+		remedy = advice.Do("delete those pods, or the workloads that create them")
 	case slices.Contains(pvc.Finalizers, "snapshot.storage.kubernetes.io/pvc-as-source-protection"):
 		holder = "a snapshot of it that is not ready"
-		remedy = "let that snapshot finish, or delete it; to find it: kubectl -n {namespace} get volumesnapshots"
+		remedy = advice.Do("let that snapshot finish, or delete it; to find it").Kubectl(pvc.Namespace, "get volumesnapshots")
 	case slices.Contains(pvc.Finalizers, "provisioner.storage.kubernetes.io/cloning-protection"):
 		holder = "a clone of it that is not bound"
-		remedy = "let that clone finish, or delete it; to find it: kubectl -n {namespace} get pvc"
+		remedy = advice.Do("let that clone finish, or delete it; to find it").Kubectl(pvc.Namespace, "get pvc")
 	case slices.Contains(pvc.Finalizers, names.UndeleteFinalizer):
-		f.needs(q.operator(q.clusterNamespaceFor(cmp.Or(v.cluster, pvc.Namespace))).nilIfOK())
-		remedy = "give the operator its permissions for volumes again, as in docs/guides/undelete.md#what-can-go-wrong"
+		f.needs(q.operator(q.clusterNamespaceFor(cmp.Or(v.Cluster, pvc.Namespace))).nilIfOK())
+		remedy = advice.Do("give the operator its permissions for volumes again").Guide("guides/undelete.md#what-can-go-wrong")
 	}
 	if v.PV != "" {
-		remedy = keepData + remedy
+		remedy = v.Fill(keepData).Otherwise(remedy)
 	}
-	f.is(Problem, "deleted, and held by %s", holder).suggest(v.expandRemedy(remedy))
+	f.is(Problem, "deleted, and held by %s", holder).suggest(remedy)
 }
 
 // conflictingPod explains the pod that holds a PVC which only one node or pod may use, for a pod that has not started. It returns
@@ -407,7 +410,7 @@ func (q *inquiry) conflictingPod(f *Finding, pod *corev1.Pod, name string) *Find
 
 // sharingRemedy returns the remedy for two pods that want a volume which only one of them can have. onePod means that the PVC
 // is ReadWriteOncePod, so that it would not help to put both on one node.
-func (q *inquiry) sharingRemedy(pod, other *corev1.Pod, onePod bool) advice.Text {
+func (q *inquiry) sharingRemedy(pod, other *corev1.Pod, onePod bool) advice.Remedy {
 	const shared advice.Text = "for a volume that several nodes share, use a ReadWriteMany PVC of a CephFS class"
 	d := q.deploymentOf(pod)
 	ofOther := q.deploymentOf(other)
@@ -415,15 +418,15 @@ func (q *inquiry) sharingRemedy(pod, other *corev1.Pod, onePod bool) advice.Text
 
 	switch {
 	case sameDeployment && ptr.Deref(d.Spec.Replicas, 1) > 1:
-		return advice.Format("all replicas of Deployment %s have the same PVC; for one volume each, use a StatefulSet, and %s; "+
-			"until then, run one replica: kubectl -n %s scale deployment %[1]s --replicas=1", d.Name, shared, d.Namespace)
+		return advice.Do("all replicas of Deployment %s have the same PVC; for one volume each, use a StatefulSet, and %s", d.Name, shared).
+			Then("until then, run one replica").Kubectl(d.Namespace, "scale deployment %s --replicas=1", d.Name)
 	case sameDeployment:
-		return advice.Format("a rolling update keeps the old pod until the new one is ready, so give the Deployment the strategy Recreate, also in its manifest: "+
-			`kubectl -n %s patch deployment %s -p '{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}'`, d.Namespace, d.Name)
+		return advice.Do("a rolling update keeps the old pod until the new one is ready, so give the Deployment the strategy Recreate, also in its manifest").
+			Kubectl(d.Namespace, `patch deployment %s -p '{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}'`, d.Name)
 	case onePod:
-		return advice.Format("stop pod %s first; %s", other.Name, shared)
+		return advice.Do("stop pod %s first; %s", other.Name, shared)
 	}
-	return advice.Format("run this pod on node %s too, or stop pod %s first; %s", other.Spec.NodeName, other.Name, shared)
+	return advice.Do("run this pod on node %s too, or stop pod %s first; %s", other.Spec.NodeName, other.Name, shared)
 }
 
 // The values of explain in stuckPVCs.
@@ -468,7 +471,7 @@ func (q *inquiry) stuckPVCs(namespace string, explain bool) *Finding {
 	f.is(Warning, "%d stuck: %s", len(stuck), kit.Few(stuck))
 	if !explain {
 		pvcNamespace, name, _ := strings.Cut(stuck[0], "/")
-		return f.suggest("if that outlasts the cluster's problem, run kubectl castellan -n %s why pvc/%s", pvcNamespace, name)
+		return f.suggest(advice.Do("if that outlasts the cluster's problem, run").Plugin(pvcNamespace, "why pvc/%s", name))
 	}
 	return f.needs(explainFew(stuck, func(key string) *Finding {
 		namespace, name, _ := strings.Cut(key, "/")
@@ -498,7 +501,7 @@ func (q *inquiry) isStuck(pvc *corev1.PersistentVolumeClaim) bool {
 func (q *inquiry) mayBelongTo(pvc *corev1.PersistentVolumeClaim, namespace string) bool {
 	v := q.volumeOfPVC(pvc)
 	if v.Driver != "" {
-		return v.cluster == namespace || v.cluster == ""
+		return v.Cluster == namespace || v.Cluster == ""
 	}
 	class, _ := q.storageClass(v.Class)
 	return class == nil && pvc.Status.Phase == corev1.ClaimPending

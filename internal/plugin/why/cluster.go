@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -37,7 +38,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		}
 		if !q.markIfUnreconciled(f, cl) {
 			f.needs(q.operator(namespace).nilIfOK())
-			f.settingUp = cl.Status.ObservedGeneration == 0 && plugin.FindReport(cl, names.ConditionDegraded) == nil
+			f.settingUp = cl.Status.ObservedGeneration == 0 && findReport(cl, names.ConditionDegraded) == nil
 		}
 
 		// While a cluster is meant to be stopped, its daemons are down on purpose. They are followed only once it should run
@@ -63,17 +64,17 @@ func (q *inquiry) cluster(namespace string) *Finding {
 
 		// The chain lists the reports of the operator's components first, then Ceph's health, and then the other reports.
 		var summaries, components, others []*Finding
-		for _, report := range plugin.Reports(cl) {
+		for _, report := range reportsOf(cl) {
 			switch {
-			case report.Source == names.ConditionReady, report.Source == names.ConditionDegraded:
+			case report.Type == names.ConditionReady, report.Type == names.ConditionDegraded:
 				summaries = append(summaries, q.explainReport(cl, report))
-			case awaitsCluster(report.Reason), report.Reason == "ImageNotAccepted", report.Source == names.ConditionNodeLost && len(cl.Status.LostNodes) > 0:
+			case awaitsCluster(report.Reason), report.Reason == "ImageNotAccepted", report.Type == names.ConditionNodeLost && len(cl.Status.LostNodes) > 0:
 				continue // the report only repeats another finding
-			case deletion != nil && report.Reason == plugin.FindReport(cl, names.ConditionDeletionIsBlocked).Reason:
+			case deletion != nil && report.Reason == findReport(cl, names.ConditionDeletionIsBlocked).Reason:
 				continue // the report only repeats the blocked deletion
-			case report.Source == names.ConditionCertificateExpiring:
-				others = append(others, expiringCertificate(cl).problemAsWarning()) // Ceph works without its dashboard
-			case report.Component:
+			case report.Type == names.ConditionCertificateExpiring:
+				others = append(others, expiringCertificate(cl, report).problemAsWarning()) // Ceph works without its dashboard
+			case slices.Contains(names.Components(), report.Type):
 				components = append(components, q.explainReport(cl, report))
 			default:
 				others = append(others, q.explainReport(cl, report))
@@ -119,13 +120,16 @@ func (q *inquiry) wholeCluster(namespace string) *Finding {
 // unappliedSpec warns of the parts of a cluster's spec that have no effect. They leave the cluster Ready.
 func (q *inquiry) unappliedSpec(namespace string) (findings []*Finding) {
 	cl := q.cephCluster(namespace)
-	for _, c := range kube.Conditions(cl) {
-		remedy, applies := map[string]string{
-			names.ConditionSettingsIgnored:    "correct these fields, or take them out of the CephCluster",
-			names.ConditionOSDSettingsPending: "revert the edit, or apply it to the existing OSDs as in docs/guides/osd-provisioning.md#edits-and-existing-osds",
+	for _, c := range cl.Status.Conditions {
+		remedy, applies := map[cephv1.ConditionType]advice.Remedy{
+			names.ConditionSettingsIgnored:    advice.Do("correct these fields, or take them out of the CephCluster"),
+			names.ConditionOSDSettingsPending: advice.Do("revert the edit, or apply it to the existing OSDs").Guide("guides/osd-provisioning.md#edits-and-existing-osds"),
 		}[c.Type]
-		if applies && c.Status == metav1.ConditionTrue {
-			findings = append(findings, conditionFinding(cl, c, Warning, namespace).suggestHint(namespace, remedy))
+		if !applies || c.Status != corev1.ConditionTrue {
+			continue
+		}
+		for _, problem := range plugin.ConditionProblems(cl, c) {
+			findings = append(findings, conditionFinding(cl, problem).suggest(remedy))
 		}
 	}
 	return findings
@@ -195,9 +199,10 @@ func (q *inquiry) troubledResources(namespace string) *Finding {
 // lostStorage returns the resources that have lost data in Ceph. Unlike their other troubles, that is a problem of the whole cluster.
 func (q *inquiry) lostStorage(namespace string) (findings []*Finding) {
 	for _, obj := range q.resourcesOf(namespace, clusterKinds...).items {
-		ready := meta.FindStatusCondition(kube.Conditions(obj), names.ConditionReady)
-		if ready != nil && ready.Reason == loss.Reason {
-			findings = append(findings, newFinding(kit.Name(obj)).setFromOperator(Problem, namespace, ready.Message))
+		for _, problem := range plugin.ProblemsOf(obj, names.ConditionReady) {
+			if problem.Reason == loss.Reason {
+				findings = append(findings, newFinding(kit.Name(obj)).setFromOperator(Problem, problem))
+			}
 		}
 	}
 	return findings
@@ -211,12 +216,12 @@ func (q *inquiry) mistakesInResources(namespace string) []*Finding {
 	var deleted, invalid []*Finding
 	for _, obj := range all.items {
 		ready := meta.FindStatusCondition(kube.Conditions(obj), names.ConditionReady)
-		isInvalid := ready != nil && ready.Reason == kit.ReasonInvalidSpec && ready.ObservedGeneration >= obj.GetGeneration()
+		isInvalid := ready != nil && ready.Status == metav1.ConditionFalse && ready.Reason == kit.ReasonInvalidSpec && ready.ObservedGeneration >= obj.GetGeneration()
 
 		if deletion := blockedDeletion(obj); deletion != nil {
 			deleted = append(deleted, deletion)
 		} else if isInvalid {
-			invalid = append(invalid, newFinding(kit.Name(obj)).invalidSpec(obj, namespace, ready.Message))
+			invalid = append(invalid, newFinding(kit.Name(obj)).invalidSpec(obj, plugin.ProblemsOf(obj, names.ConditionReady)[0]))
 		}
 	}
 	return append(explainFew(slices.Concat(deleted, invalid), (*Finding).problemAsWarning), all.readFailure.DependsOn...)
@@ -242,16 +247,16 @@ func (q *inquiry) defectsOf(namespace string, area release.Area) (notes []*Findi
 // degradedByNodeDaemons reports whether a cluster is ready, and Degraded only repeats the report about its node daemons. That
 // report is a warning with a remedy. Degraded has no remedy, and would hide the report.
 func degradedByNodeDaemons(cl *cephv1.CephCluster) bool {
-	degraded := plugin.FindReport(cl, names.ConditionDegraded)
-	component := plugin.FindReport(cl, names.ComponentNodeDaemons)
-	return degraded != nil && component != nil && degraded.Reason == component.Reason && plugin.FindReport(cl, names.ConditionReady) == nil
+	degraded := findReport(cl, names.ConditionDegraded)
+	component := findReport(cl, names.ComponentNodeDaemons)
+	return degraded != nil && component != nil && degraded.Reason == component.Reason && findReport(cl, names.ConditionReady) == nil
 }
 
 // deniedDaemons explains the daemons that have no pod to look at, because the API server refuses to create it.
 // Ceph reports such OSDs as down, so they need not be listed.
 func (q *inquiry) deniedDaemons(f *Finding, namespace string) []*Finding {
 	denied := slices.DeleteFunc(q.deploymentsExceptPerNode(f, namespace), func(d appsv1.Deployment) bool {
-		return d.Labels[names.ClusterLabel] == "" || diagnose.Deployment(&d, nil) == ""
+		return d.Labels[names.ClusterLabel] == "" || diagnose.Deployment(&d, nil) == nil
 	})
 	return explainFew(denied, func(d appsv1.Deployment) *Finding { return q.deployment(namespace, d.Name) })
 }
@@ -260,12 +265,12 @@ func (q *inquiry) deniedDaemons(f *Finding, namespace string) []*Finding {
 func stoppedCluster(cl *cephv1.CephCluster) *Finding {
 	f := newFinding("Ceph").is(Problem, "%s", downtime.Paused(cl).Message)
 	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionStopped); c != nil {
-		f.setFromOperator(Problem, cl.Namespace, c.Message)
+		f.is(Problem, "%s", plugin.ConditionProblems(cl, *c)[0].Statement())
 	}
 	if downtime.Requested(cl) {
-		return f.suggest(trustedRemedy(downtime.StartHint(cl)))
+		return f.suggest(downtime.StartRemedy(cl))
 	}
-	return f.suggest("wait until the cluster has started")
+	return f.suggest(advice.Do("wait until the cluster has started"))
 }
 
 // troubledDaemons explains the daemons' pods that do not run. If there are too many pods to list, it lists only those of the

@@ -8,14 +8,13 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
-	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // crushMismatch returns the operator's report of OSDs that are not in the CRUSH host of their node, or nil. It is a
 // warning, because all I/O is served.
 func (q *inquiry) crushMismatch(namespace string) *Finding {
 	cl := q.cephCluster(namespace)
-	r := plugin.FindReport(cl, names.ConditionCRUSHHostMismatch)
+	r := findReport(cl, names.ConditionCRUSHHostMismatch)
 	if r == nil {
 		return nil
 	}

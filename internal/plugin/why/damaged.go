@@ -44,7 +44,7 @@ func (q *inquiry) explainCrash(f *Finding, pod *corev1.Pod, diagnosis diagnose.D
 	case !isCephDaemon(pod) && len(pvcsOf(pod)) > 0:
 		if cause, remedy := diagnose.Exit(pod, name, q.crashLog(pod, container, applicationLogLines)); cause != "" {
 			f.Message = "crashes, because " + cause
-			f.replaceRemedy(trustedRemedy(remedy))
+			f.replaceRemedy(remedy)
 		}
 	}
 	if reason == "" {
@@ -59,7 +59,7 @@ func (q *inquiry) explainCrash(f *Finding, pod *corev1.Pod, diagnosis diagnose.D
 		}
 		if cause, remedy := diagnose.Exit(pod, name, reason); cause != "" {
 			f.Message = "crashes, because " + cause
-			f.replaceRemedy(runnableIn(trustedRemedy(remedy), pod.Namespace))
+			f.replaceRemedy(remedy)
 		}
 		return
 	}
@@ -67,17 +67,16 @@ func (q *inquiry) explainCrash(f *Finding, pod *corev1.Pod, diagnosis diagnose.D
 
 	// A rebuild erases the store. Until the data is known to be elsewhere, that store may be all that is left of it.
 	id := pod.Labels[names.OSDIDLabel]
-	command := advice.Format("kubectl castellan osd replace %s", id)
 	switch {
 	case !q.servedWithout(pod.Namespace, id):
-		f.replaceRemedy("keep its disk as it is, because Ceph is not known to have all data without it: start the other OSDs and the mgr, and ask again")
+		f.replaceRemedy(advice.Do("keep its disk as it is, because Ceph is not known to have all data without it: start the other OSDs and the mgr, and ask again"))
 	case q.hasInconsistentPG(pod.Namespace):
 		const keep = "keep its disk or PVCs as they are, because they may have the only good copy of an inconsistent PG"
-		f.replaceRemedy(runnableIn(keep+", and replace them: "+command, pod.Namespace))
+		f.replaceRemedy(advice.Do(keep+", and replace them").Plugin(pod.Namespace, "osd replace %s", id))
 	case pod.Labels[names.PVCLabel] != "":
-		f.replaceRemedy(runnableIn("Ceph has all data without it, so rebuild it on new PVCs: "+command, pod.Namespace))
+		f.replaceRemedy(advice.Do("Ceph has all data without it, so rebuild it on new PVCs").Plugin(pod.Namespace, "osd replace %s", id))
 	default:
-		f.replaceRemedy(runnableIn("Ceph has all data without it, so rebuild it on its own disk: "+command+" --same-disk", pod.Namespace))
+		f.replaceRemedy(advice.Do("Ceph has all data without it, so rebuild it on its own disk").Plugin(pod.Namespace, "osd replace %s --same-disk", id))
 	}
 }
 
@@ -92,7 +91,7 @@ func (q *inquiry) explainListener(f *Finding, pod *corev1.Pod) {
 	const previousRun = false
 	if problem, remedy := diagnose.BindFailure(pod, name, q.log(pod, name, previousRun, crashLogLines)); problem != "" {
 		f.Message = problem
-		f.replaceRemedy(trustedRemedy(remedy))
+		f.replaceRemedy(remedy)
 	}
 }
 

@@ -1,25 +1,37 @@
 package why
 
 import (
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"slices"
+	"strings"
+
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // blockedDeletion returns a problem if a resource was deleted while something still needs it, and otherwise nil. No other
 // finding may hide that problem, because the data is removed as soon as its last user is gone.
 func blockedDeletion(obj client.Object) *Finding {
-	blocked := meta.FindStatusCondition(kube.Conditions(obj), names.ConditionDeletionIsBlocked)
-	if blocked == nil || blocked.Status != metav1.ConditionTrue {
+	blockers := plugin.ProblemsOf(obj, names.ConditionDeletionIsBlocked)
+	if len(blockers) == 0 {
 		return nil
 	}
 
-	f := newFinding(kit.Name(obj)).setFromOperator(Problem, obj.GetNamespace(), "is being deleted: "+blocked.Message).withReason(blocked.Reason)
+	// Each blocker has a remedy of its own, and they share steps, such as the one that undoes the deletion.
+	var statements []string
+	var steps advice.Remedy
+	for _, blocker := range blockers {
+		statements = append(statements, blocker.Statement())
+		steps = steps.And(slices.DeleteFunc(blocker.Remedy, func(step cephv1.Step) bool { return slices.Contains(steps, step) }))
+	}
+
+	blocked := blockers[0]
+	f := newFinding(kit.Name(obj)).is(Problem, "is being deleted: %s", strings.Join(statements, "; ")).withReason(blocked.Reason).suggest(steps)
 	f.deletionBlocked = true
 	if blocked.Reason != kit.ReasonHasDependents {
 		return f
@@ -58,11 +70,11 @@ func (q *inquiry) deletionsOfStorage(v volume) (findings []*Finding) {
 		return stringField(obj, "status.info.clusterID") == v.parameters["clusterID"]
 	}
 
-	if deletion := blockedDeletion(q.cephCluster(v.cluster)); deletion != nil {
+	if deletion := blockedDeletion(q.cephCluster(v.Cluster)); deletion != nil {
 		findings = append(findings, deletion.problemAsWarning())
 	}
 
-	places := q.resourcesOf(v.cluster, "CephBlockPool", "CephBlockPoolRadosNamespace", "CephFilesystemSubVolumeGroup")
+	places := q.resourcesOf(v.Cluster, "CephBlockPool", "CephBlockPoolRadosNamespace", "CephFilesystemSubVolumeGroup")
 	for _, obj := range places.items {
 		if deletion := blockedDeletion(obj); deletion != nil && holdsVolume(obj) {
 			findings = append(findings, deletion.problemAsWarning())

@@ -30,21 +30,21 @@ func failingDisks(cl *cephv1.CephCluster) []*Finding {
 func failingDisk(cl *cephv1.CephCluster, disk cephv1.FailingDisk) *Finding {
 	f := newFinding(plugin.DiskName(disk)).is(Warning, "%s", plugin.DescribeFailingDisk(disk))
 	if beingReplaced(cl, disk) {
-		return f.suggest("finish its replacement")
+		return f.suggest(advice.Do("finish its replacement"))
 	}
 
 	args := advice.List(disk.OSDs, " ")
 	if disk.MetadataDevice {
 		args = advice.List(disk.OSDs[:min(len(disk.OSDs), 1)], " ") + " --metadata" // the plugin finds the other OSDs
 	}
-	replace := advice.Format("kubectl castellan -n %s osd replace %s", cl.Namespace, args)
 	if disk.SMARTFailed || disk.WearPercent >= cephv1.WornOutPercent {
-		return f.suggest(replace)
+		return f.suggest(advice.Do("replace it").Plugin(cl.Namespace, "osd replace %s", args))
 	}
 
 	// A cable or controller causes I/O errors too.
-	return f.suggest("check the node's kernel log; if a cable or controller was at fault, archive the reports in kubectl castellan -n %s ceph crash ls-new; "+
-		"if the disk is, replace it: %s", cl.Namespace, replace)
+	return f.suggest(advice.Do("check the node's kernel log").
+		Then("if a cable or controller was at fault, archive the reports that this lists").Plugin(cl.Namespace, "ceph crash ls-new").
+		Then("if the disk is, replace it").Plugin(cl.Namespace, "osd replace %s", args))
 }
 
 func beingReplaced(cl *cephv1.CephCluster, d cephv1.FailingDisk) bool {
@@ -150,8 +150,9 @@ func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding)
 		return nil
 	}
 
-	const guide = names.DocsURL + "guides/osd-provisioning.md"
-	rescan := advice.Format("request a scan: kubectl -n %s annotate --overwrite cephcluster %s %s=%d", namespace, cl.Name, names.RescanAnnotation, q.Now().Unix())
+	const guide = "guides/osd-provisioning.md"
+	rescan := advice.Do("then request a scan").
+		Kubectl(namespace, "annotate --overwrite cephcluster %s %s=%d", cl.Name, names.RescanAnnotation, q.Now().Unix())
 	cannotBeUsed := []wire.DeviceReason{wire.TooSmall, wire.Unavailable, wire.NotInspected, wire.NoMetadata}
 	for _, disk := range n.devices {
 		f := newFinding(strings.TrimSuffix("disk "+disk.Path+" of node "+n.node+", serial "+disk.Serial, ", serial ")).is(Problem, "is not used: %s", disk.Message)
@@ -160,15 +161,16 @@ func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding)
 		expected := disk.Named || disk.Type != device.Partition
 		switch {
 		case disk.Wipe != nil:
-			f.suggest("%s, and %s", disk.Wipe.Advice(n.node, "leave it out of spec.storage"), rescan)
+			f.suggest(disk.Wipe.Advice(n.node, "leave it out of spec.storage").And(rescan))
 		case disk.Reason == wire.ForeignOSD && disk.Foreign != "":
-			f.suggest("%s; only if that data is not needed, see "+guide+"#reuse-the-disks-of-another-cluster", reports.KeepOtherCluster(cl, disk.Foreign))
+			f.suggest(reports.KeepOtherCluster(cl, disk.Foreign).
+				Then("only if that data is not needed, reuse the disk").Guide(guide + "#reuse-the-disks-of-another-cluster"))
 		case disk.Reason == wire.NoSuchDevice:
-			f.suggest("correct the name in spec.storage, or attach the disk and %s", rescan)
+			f.suggest(advice.Do("correct the name in spec.storage, or attach the disk").And(rescan))
 		case disk.Reason == wire.HasData && disk.Named:
-			f.suggest("it may be in use, so check that the name in spec.storage is right; " + guide + "#a-disk-is-skipped explains the rest")
+			f.suggest(advice.Do("it may be in use, so check that the name in spec.storage is right").Guide(guide + "#a-disk-is-skipped"))
 		case slices.Contains(cannotBeUsed, disk.Reason) && expected:
-			f.suggest("remove that reason, which "+guide+"#a-disk-is-skipped explains, and %s", rescan)
+			f.suggest(advice.Do("remove that reason").Guide(guide + "#a-disk-is-skipped").And(rescan))
 		case disk.Reason != wire.AwaitsConsent: // a disk that awaits consent is listed, and its message has the remedy
 			continue
 		}
@@ -190,7 +192,7 @@ func (q *inquiry) addSpareDisksTip(f *Finding, namespace string, helps func(node
 	}
 
 	if len(spares) > 0 && f.Remedy != "" {
-		f.Tip = string(advice.Format("these disks look blank, but spec.storage does not select them: %s", advice.List(spares, ", ")))
+		f.setTip(advice.Do("these disks look blank, but spec.storage does not select them: %s", advice.List(spares, ", ")))
 	}
 }
 
@@ -199,7 +201,7 @@ func anyNode(nodeDisks) bool { return true }
 // swappedDisk returns the operator's report that a new disk has taken the place of an OSD's disk, or nil. pod may be nil.
 func (q *inquiry) swappedDisk(namespace, id string, pod *corev1.Pod) *Finding {
 	cl := q.cephCluster(namespace)
-	report := plugin.FindReport(cl, names.ConditionDiskSwapped)
+	report := findReport(cl, names.ConditionDiskSwapped)
 	number, err := strconv.Atoi(id)
 	if report == nil || pod == nil || err != nil {
 		return nil
@@ -224,7 +226,7 @@ func (q *inquiry) nodesWithoutDisks(namespace string) []*Finding {
 			}
 		}
 		return cmp.Or(n.readFailure, newFinding("disks of "+n.node).is(Problem, "%s", kit.FewOf(reasons, "; ")).
-			suggest("attach a blank disk, or select one in spec.storage"))
+			suggest(advice.Do("attach a blank disk, or select one in spec.storage")))
 	})
 }
 

@@ -1,7 +1,6 @@
 package why
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +19,9 @@ const (
 	// usualDelay is how long a step may take without any message before it counts as stuck. Most need a few seconds.
 	usualDelay = 30 * time.Second
 )
+
+// restartController restarts the controller plugin of a volume's driver. Volume.Fill completes it.
+const restartController = "kubectl -n {driver namespace} rollout restart deployment/{driver}-ctrlplugin"
 
 // events returns an object's events, the latest first.
 func (q *inquiry) events(f *Finding, obj client.Object) []corev1.Event {
@@ -53,10 +55,11 @@ func (q *inquiry) currentWarning(f *Finding, obj client.Object, since time.Time)
 
 // setFromMessage sets the state, and the message "<what>: <message>". message comes from Kubernetes or a CSI driver, and may be "".
 // If it is a known error, its cause is added and its remedy is suggested. Otherwise fallback is.
-func (f *Finding) setFromMessage(state State, what, message string, v volume, fallback advice.Text) *Finding {
+func (f *Finding) setFromMessage(state State, what, message string, v volume, fallback advice.Remedy) *Finding {
 	cause, remedy := v.Explain(message)
 	if cause != "" {
 		message = cause + "; the message is: " + message
+		fallback = remedy
 	}
-	return f.is(state, "%s", strings.TrimSuffix(what+": "+message, ": ")).suggest(v.expandRemedy(cmp.Or(trustedRemedy(remedy), fallback)))
+	return f.is(state, "%s", strings.TrimSuffix(what+": "+message, ": ")).suggest(v.Fill(fallback))
 }

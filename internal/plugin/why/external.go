@@ -7,14 +7,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // The usual remedies are for someone who runs the Ceph cluster. The user of an external cluster can change only the
 // import, the network and their own objects.
 
 // askProvider replaces the remedy for anything that only the provider of an external cluster can change.
-const askProvider = "report this to the provider's administrator, because the Ceph cluster is external"
+var askProvider = advice.Do("report this to the provider's administrator, because the Ceph cluster is external")
 
 // isExternal reports whether the cluster of a namespace is known to be external.
 func (q *inquiry) isExternal(namespace string) bool {
@@ -45,13 +44,13 @@ func (v volume) toCreate(remedy advice.Text) advice.Text {
 // from a provider that is down.
 func unreachableProvider(cl *cephv1.CephCluster, err error) *Finding {
 	f := newFinding("Ceph")
-	if r := plugin.FindReport(cl, names.ComponentLifecycle); r != nil {
+	if r := findReport(cl, names.ComponentLifecycle); r != nil {
 		switch r.Reason {
 		case access.ReasonImportMissing, access.ReasonImportInvalid, access.ReasonNoProvider, access.ReasonPermissions:
-			return f.is(Problem, "%s", r.Message).withReason(r.Reason).suggestHint(cl.Namespace, r.Hint)
+			return f.setFromOperator(Problem, *r)
 		}
 	}
-	return f.is(Problem, "the external cluster does not answer the operator: %v", err).suggest("ask again in a minute, when the operator has found the cause")
+	return f.is(Problem, "the external cluster does not answer the operator: %v", err).suggest(advice.Do("ask again in a minute, when the operator has found the cause"))
 }
 
 // deletedNamespace explains an external cluster whose namespace is being deleted, or returns nil. The operator's Role
@@ -67,5 +66,5 @@ func (q *inquiry) deletedNamespace(cl *cephv1.CephCluster) *Finding {
 		return nil
 	}
 	return f.is(Problem, "is being deleted, and with it the import and the operator's permissions there").
-		suggest("remove the finalizers, which changes nothing in the provider, as in " + names.DocsURL + "guides/external-cluster.md#a-deleted-namespace")
+		suggest(advice.Do("remove the finalizers, which changes nothing in the provider").Guide("guides/external-cluster.md#a-deleted-namespace"))
 }

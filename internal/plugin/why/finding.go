@@ -3,17 +3,15 @@ package why
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
-	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // A finding is built with chained calls, each of which changes the finding and returns it:
 //
-//	newFinding("osd.3").is(Problem, "down").suggest("start node %s", node).needs(nodeFinding)
+//	newFinding("osd.3").is(Problem, "down").suggest(advice.Do("start node %s", node)).needs(nodeFinding)
 //
 // The first remedy that is suggested stays, so code suggests the most specific remedy first.
 
@@ -37,10 +35,13 @@ type Finding struct {
 	Reason string `json:"reason,omitempty"`
 	// Affects says what follows from a root cause. It is empty in the chain.
 	Affects []string `json:"affects,omitempty"`
-	Remedy  string   `json:"remedy,omitempty"`
-	// Tip is a fact that helps to follow the remedy.
-	Tip       string     `json:"tip,omitempty"`
-	DependsOn []*Finding `json:"dependsOn,omitempty"`
+	// Steps are the remedy, and Remedy has them in one line.
+	Steps  advice.Remedy `json:"steps,omitempty"`
+	Remedy string        `json:"remedy,omitempty"`
+	// TipSteps help to follow the remedy, and Tip has them in one line.
+	TipSteps  advice.Remedy `json:"tipSteps,omitempty"`
+	Tip       string        `json:"tip,omitempty"`
+	DependsOn []*Finding    `json:"dependsOn,omitempty"`
 
 	// title, if set, replaces Subject in a root cause. It says where the subject is.
 	title string
@@ -84,25 +85,6 @@ func newNote(subject, format string, args ...any) *Finding {
 	return f
 }
 
-// adviceToAsk matches a hint that only points at this command.
-var adviceToAsk = regexp.MustCompile(`^run kubectl castellan (-n \S+ )?why `)
-
-// runnableIn makes a remedy usable as it is printed: the plugin's commands get -n with the cluster's namespace, and the
-// paths of guides become links.
-func runnableIn(remedy advice.Text, namespace string) advice.Text {
-	return advice.Text(plugin.ForUser(string(remedy), namespace))
-}
-
-// expandRemedy formats a remedy as advice.Format does, fills in placeholders such as {pvc} and {where}, and applies
-// runnableIn. diagnose.Volume.Expand lists the placeholders.
-func (v volume) expandRemedy(format advice.Text, args ...any) advice.Text {
-	return runnableIn(advice.Text(v.Expand(string(advice.Format(format, args...)))), v.cluster)
-}
-
-// trustedRemedy converts a remedy that the operator, or one of the packages diagnose, health and release, has built. Those
-// consist only of our own words and validated names, as package advice requires. Never pass it the value of a field.
-func trustedRemedy(remedy string) advice.Text { return advice.Text(remedy) }
-
 // is sets the state and the message.
 func (f *Finding) is(state State, format string, args ...any) *Finding {
 	f.State = state
@@ -110,14 +92,9 @@ func (f *Finding) is(state State, format string, args ...any) *Finding {
 	return f
 }
 
-// setFromOperator sets the state, the message and the remedy from a text of the operator, which may end with a hint. namespace is
-// that of the cluster. Do not use it for events and logs: others write those, and must not be able to put a command into a
-// remedy.
-func (f *Finding) setFromOperator(state State, namespace, text string) *Finding {
-	f.State = state
-	message, hint := cephv1.SplitHint(text)
-	f.Message = message
-	return f.suggestHint(namespace, hint)
+// setFromOperator sets the state, and takes the message and the remedy from a problem that the operator has reported.
+func (f *Finding) setFromOperator(state State, problem cephv1.Problem) *Finding {
+	return f.is(state, "%s", problem.Statement()).withReason(problem.Reason).suggest(problem.Remedy)
 }
 
 // withReason records the operator's code for the message. It stands in for a message that is empty.
@@ -127,34 +104,31 @@ func (f *Finding) withReason(reason string) *Finding {
 	return f
 }
 
-// suggestHint suggests a hint of the operator as the remedy. namespace is that of the cluster. A hint to run "why" is dropped,
-// because the user is running it.
-func (f *Finding) suggestHint(namespace, hint string) *Finding {
-	if adviceToAsk.MatchString(hint) {
-		return f
-	}
-	return f.suggest(runnableIn(trustedRemedy(hint), namespace))
-}
-
-// suggest sets the remedy, unless the finding has one already. The arguments are those of advice.Format.
-func (f *Finding) suggest(format advice.Text, args ...any) *Finding {
-	if f.Remedy != "" {
+// suggest sets the remedy, unless the finding has one already.
+func (f *Finding) suggest(remedy advice.Remedy) *Finding {
+	if len(f.Steps) > 0 {
 		return f
 	}
 	if f.providerOwned {
 		return f.replaceRemedy(askProvider)
 	}
-	return f.replaceRemedy(format, args...)
+	return f.replaceRemedy(remedy)
 }
 
-// replaceRemedy sets the remedy, even if the finding has one. No other function assigns the field.
-func (f *Finding) replaceRemedy(format advice.Text, args ...any) *Finding {
-	f.Remedy = string(advice.Format(format, args...))
+// replaceRemedy sets the remedy, even if the finding has one.
+func (f *Finding) replaceRemedy(remedy advice.Remedy) *Finding {
+	f.Steps = remedy
+	f.Remedy = remedy.String()
 	return f
 }
 
-// remedy returns the remedy, for use in another.
-func (f *Finding) remedy() advice.Text { return advice.Text(f.Remedy) }
+// setTip sets the tip, unless the finding has one already.
+func (f *Finding) setTip(tip advice.Remedy) {
+	if len(f.TipSteps) == 0 {
+		f.TipSteps = tip
+		f.Tip = tip.String()
+	}
+}
 
 // needs adds findings to the dependencies of f. It ignores those that are nil.
 func (f *Finding) needs(others ...*Finding) *Finding {

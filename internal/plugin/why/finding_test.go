@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// A remedy must not contain text from tenants or nodes. The type advice.Text enforces that, unless code assigns the field
-// Remedy or converts a string. Only finding.go may do either.
+// A remedy must not contain text from tenants or nodes. The type advice.Text enforces that, unless code builds a step by hand
+// or converts a string. Only finding.go may assign a remedy, so that its steps and its line agree.
 func TestRemediesAreBuiltInOneFile(t *testing.T) {
-	bypass := regexp.MustCompile(`\.Remedy \+?= |Remedy: |advice\.Text\(`)
+	bypass := regexp.MustCompile(`\.(Remedy|Steps|Tip|TipSteps) \+?= |Steps: |Step\{|advice\.Text\(`)
 	files, err := filepath.Glob("*.go")
 	if err != nil {
 		t.Fatal(err)

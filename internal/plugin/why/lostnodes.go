@@ -11,12 +11,11 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-func fenceCommand(cl *cephv1.CephCluster, node string) advice.Text {
-	return advice.Format("kubectl castellan -n %s node fence %s", cl.Namespace, node)
+func startOrFence(cl *cephv1.CephCluster, node string) advice.Remedy {
+	return advice.Do("start the machine, or move its volumes").Plugin(cl.Namespace, "node fence %s", node)
 }
 
 // lostEntry explains an entry of status.lostNodes.
@@ -27,9 +26,9 @@ func (q *inquiry) lostEntry(cl *cephv1.CephCluster, entry *cephv1.LostNode) *Fin
 	}
 
 	f := &Finding{Subject: "Node " + entry.Name, State: Problem, Message: strings.TrimSuffix(state+": "+entry.Message, ": ")}
-	f.suggest(trustedRemedy(entry.Hint))
+	f.suggest(entry.Remedy)
 	if entry.State == cephv1.NodeLost {
-		f.suggest("start the machine, or move its volumes: %s", fenceCommand(cl, entry.Name))
+		f.suggest(startOrFence(cl, entry.Name))
 	}
 	return f
 }
@@ -81,10 +80,10 @@ func (q *inquiry) attachments(v volume, pv *corev1.PersistentVolume) []*Finding 
 
 	var found []*Finding
 	for _, a := range attached.byVolume[pv.Name] {
-		f := q.attachment(q.cephCluster(v.cluster), pv, a.Spec.NodeName)
+		f := q.attachment(q.cephCluster(v.Cluster), pv, a.Spec.NodeName)
 		if failure := a.Status.DetachError; f == nil && failure != nil { // no event reports this
 			f = newFinding("attachment to node "+a.Spec.NodeName).setFromMessage(Problem, "is not released", failure.Message, v,
-				"keep the VolumeAttachment, and restart the driver's controller: {restart controller}")
+				advice.Do("keep the VolumeAttachment, and restart the driver's controller").Command(restartController))
 		}
 		if f != nil {
 			found = append(found, f)
@@ -101,29 +100,29 @@ func (q *inquiry) attachment(cl *cephv1.CephCluster, pv *corev1.PersistentVolume
 		entry := q.lostEntry(cl, n)
 		f.State = Problem
 		f.Message = "the node is " + entry.Message
-		f.suggest(entry.remedy())
+		f.suggest(entry.Steps)
 	} else {
 		var node corev1.Node
 		read, found := q.get("Node", "", name, &node)
 		switch {
 		case read.absent:
-			f.is(Problem, "the node is deleted, and the machine may still write").suggest(fenceCommand(cl, name))
+			f.is(Problem, "the node is deleted, and the machine may still write").
+				suggest(advice.Do("move its volumes").Plugin(cl.Namespace, "node fence %s", name))
 		case !found:
 			return read
 		case kube.NodeReady(&node):
 			return nil
 		default:
-			f.is(Problem, "the node is not ready").suggest("start the machine, or move its volumes: %s", fenceCommand(cl, name))
+			f.is(Problem, "the node is not ready").suggest(startOrFence(cl, name))
 		}
 	}
 
 	// Moving a volume that the old node can still write to corrupts it. Where fencing cannot prevent that, the machine must be
 	// off first.
 	if cl.Spec.IsExternal() {
-		f.replaceRemedy("the operator cannot fence for an external cluster: start the machine, or switch it off and then taint it " + corev1.TaintNodeOutOfService)
+		f.replaceRemedy(advice.Do("the operator cannot fence for an external cluster: start the machine, or switch it off and then taint it " + corev1.TaintNodeOutOfService))
 	} else if !plugin.CanFence(pv) {
-		f.suggest("see " + names.DocsURL + "operations/lost-node.md")
-		f.replaceRemedy(f.remedy() + "; Ceph cannot fence this volume, so switch the machine off before it moves")
+		f.replaceRemedy(advice.Do("Ceph cannot fence this volume, so switch the machine off before it moves").Guide("operations/lost-node.md").And(f.Steps))
 	}
 	return f
 }

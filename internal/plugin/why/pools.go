@@ -12,9 +12,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
-	"github.com/castellan-storage/castellan/internal/ceph/health"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/health"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/storage/blocknames"
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
@@ -90,7 +90,7 @@ func (q *inquiry) missingPool(f *Finding, namespace, name string) *Finding {
 	}
 	f.absent = true
 	return f.is(Problem, "does not exist; Ceph has %s", cmp.Or(kit.Few(names), "no pools")).
-		suggest("create the pool, for example as a CephBlockPool in namespace %s", namespace).
+		suggest(advice.Do("create the pool, for example as a CephBlockPool in namespace %s", namespace)).
 		needs(q.blockPool(f, namespace, name))
 }
 
@@ -125,18 +125,20 @@ func (q *inquiry) fullPool(namespace string, pool osd.Pool) *Finding {
 	// A pool at its quota has both flags.
 	if slices.Contains(flags, "full_quota") {
 		f.is(Problem, "has reached its quota, so writes block")
-		remove := advice.Format("kubectl castellan -n %s ceph osd pool set-quota %s", namespace, pool.Name)
-		remove = remove + " max_bytes 0 && " + remove + " max_objects 0"
-		if owner := q.ownerOf(f, namespace, pool); owner != "" {
-			return f.suggest("raise the pool's quotas in the spec of %s; if that has none, they were set by hand, so remove them: %s", owner, remove)
+		remove := func(when advice.Text) advice.Remedy {
+			return advice.Do(when).Plugin(namespace, "ceph osd pool set-quota %s max_bytes 0", pool.Name).
+				Then("and").Plugin(namespace, "ceph osd pool set-quota %s max_objects 0", pool.Name)
 		}
-		return f.suggest("remove the quota: %s", remove)
+		if owner := q.ownerOf(f, namespace, pool); owner != "" {
+			return f.suggest(advice.Do("raise the pool's quotas in the spec of %s", owner).And(remove("if that has none, they were set by hand, so remove them")))
+		}
+		return f.suggest(remove("remove the quota"))
 	}
 
 	if !slices.Contains(flags, "full") {
 		return nil
 	}
-	f.is(Problem, "has a full OSD, so writes block").suggest(runnableIn(health.FullRemedy, namespace))
+	f.is(Problem, "has a full OSD, so writes block").suggest(health.FullRemedy(namespace))
 	for _, check := range q.ceph(namespace).checks {
 		if check.Code == "OSD_FULL" { // that check names the full OSDs
 			f.needs(q.checkFinding(namespace, check))
@@ -214,7 +216,7 @@ func (q *inquiry) placementGroups(namespace string, pool osd.Pool) *Finding {
 	switch {
 	case len(osds) == 0:
 		return f.is(Problem, "its CRUSH rule matches no OSD").
-			suggest("add OSDs, or correct the pool's deviceClass and crushRoot").needs(q.unusedSelectedDisks(namespace)...)
+			suggest(advice.Do("add OSDs, or correct the pool's deviceClass and crushRoot")).needs(q.unusedSelectedDisks(namespace)...)
 	case count.inactive > 0:
 		states := kit.Few(slices.Sorted(maps.Keys(count.inactiveStates)))
 		return withCause(f.is(Problem, "%d of %d PGs serve no I/O: %s", count.inactive, pool.PGNum, states))
@@ -246,10 +248,10 @@ func (q *inquiry) explainUncleanPGs(f *Finding, namespace string, pool osd.Pool,
 	}
 
 	// Pools share their OSDs, so they usually recover together. The key merges them into one root cause.
-	if f.State == Warning && count.remedy() == health.RecoveryRemedy {
+	if f.State == Warning && slices.Equal(count.remedy(namespace), health.RecoveryRemedy(namespace)) {
 		f.causeKey = "recovery"
 	}
-	return f.suggest(runnableIn(count.remedy(), namespace))
+	return f.suggest(count.remedy(namespace))
 }
 
 // asCausesOf returns copies of causes in which each warning has the given state, which is that of their effect. An OSD that
@@ -275,7 +277,7 @@ func (q *inquiry) domainShortage(namespace string, pool osd.Pool, state State) *
 
 	f := q.newPoolFinding(namespace, pool)
 	f.is(state, "cannot become clean: it needs %d failure domains of type %s, and %d have OSDs", s.Needed, s.Domain, s.Have)
-	add := advice.Format("add another %s with a blank disk", s.Domain)
+	add := advice.Do("add another %s with a blank disk", s.Domain)
 
 	// A smaller size is offered only to a replicated pool that would still have safeSize copies.
 	const replicated = 1 // Ceph's number for this type of pool
@@ -285,9 +287,9 @@ func (q *inquiry) domainShortage(namespace string, pool osd.Pool, state State) *
 		f.suggest(add)
 		f.causeKey = fmt.Sprint("shortage ", s) // one step cures all such pools
 	case owner != "":
-		f.suggest("%s, or set the pool's replicated.size to %d in the spec of %s", add, s.Have, owner)
+		f.suggest(add.Then("or set the pool's replicated.size to %d in the spec of %s", s.Have, owner))
 	default:
-		f.suggest("%s, or keep fewer copies: kubectl castellan -n %s ceph osd pool set %s size %d", add, namespace, pool.Name, s.Have)
+		f.suggest(add.Then("or keep fewer copies").Plugin(namespace, "ceph osd pool set %s size %d", pool.Name, s.Have))
 	}
 
 	q.addSpareDisksTip(f, namespace, func(n nodeDisks) bool { return s.Domain == "osd" || !n.hasOSD() })
@@ -344,7 +346,7 @@ type pgCount struct {
 
 // remedy returns the remedy for PGs whose OSDs are all up and in. The cases begin with the states that waiting is least
 // likely to end.
-func (c pgCount) remedy() advice.Text {
+func (c pgCount) remedy(namespace string) advice.Remedy {
 	words := sets.New[string]()
 	for state := range c.states {
 		words.Insert(strings.Split(state, "+")...)
@@ -352,13 +354,13 @@ func (c pgCount) remedy() advice.Text {
 
 	switch {
 	case words.HasAny("incomplete", "down", "stale", "recovery_unfound", "backfill_unfound"):
-		return health.MissingCopyRemedy
+		return health.MissingCopyRemedy(namespace)
 	case words.HasAny("backfill_toofull", "recovery_toofull"):
-		return health.NearlyFullRemedy
+		return health.NearlyFullRemedy(namespace)
 	case c.inactive > 0:
-		return health.PeeringRemedy
+		return health.PeeringRemedy(namespace)
 	}
-	return health.RecoveryRemedy
+	return health.RecoveryRemedy(namespace)
 }
 
 func countPGs(pgs []pg.PG, p osd.Pool) pgCount {

@@ -38,7 +38,7 @@ const (
 
 // quota explains the use of a limit. Ceph raises no health check for the quotas of directories, buckets and users.
 // format writes an amount with its unit.
-func quota(subject string, used, limit int64, format func(float64) string, remedy advice.Text) *Finding {
+func quota(subject string, used, limit int64, format func(float64) string, remedy advice.Remedy) *Finding {
 	f := newFinding(subject)
 	use := format(float64(used)) + " of " + format(float64(limit))
 
@@ -127,9 +127,9 @@ func (q *inquiry) groupQuota(namespace string, group fs.Group) *Finding {
 		return nil
 	}
 
-	remedy := advice.Format("delete files in the group's volumes, or raise spec.quota of the CephFilesystemSubVolumeGroup of %s", group.Name)
+	remedy := advice.Do("delete files in the group's volumes, or raise spec.quota of the CephFilesystemSubVolumeGroup of %s", group.Name)
 	if q.isExternal(namespace) {
-		remedy = "delete files in the group's volumes, or ask the provider's administrator to raise the quota"
+		remedy = advice.Do("delete files in the group's volumes, or ask the provider's administrator to raise the quota")
 	}
 	return quota(subject, info.Used, int64(info.Quota), kit.Bytes, remedy)
 }
@@ -156,8 +156,8 @@ func (q *inquiry) subvolumeQuota(namespace string, group fs.Group, subvolume str
 
 	used := int64(info.Used)
 	limit := int64(info.Quota)
-	remedy := advice.Format(`delete files, or let the volume grow, also in its manifest: kubectl -n %s patch pvc %s -p `+
-		`'{"spec":{"resources":{"requests":{"storage":"%s"}}}}'`, pvc.Namespace, pvc.Name, doubled(used, limit, resource.BinarySI))
+	remedy := advice.Do("delete files, or let the volume grow, also in its manifest").
+		Kubectl(pvc.Namespace, `patch pvc %s -p '{"spec":{"resources":{"requests":{"storage":"%s"}}}}'`, pvc.Name, doubled(used, limit, resource.BinarySI))
 	return quota(subject, used, limit, kit.Bytes, remedy)
 }
 
@@ -227,7 +227,7 @@ func (q *inquiry) claimOfUser(user string) (client.ObjectKey, bool) {
 
 // s3Quota returns a finding for the size limit and one for the object limit, if they are set. The use is the sum over
 // buckets. raise returns the remedy that sets a limit, named by its key in package bucketconfig, to a value.
-func s3Quota(whose string, limits rgw.Quota, buckets []rgw.BucketStats, raise func(key string, value advice.Text) advice.Text) (findings []*Finding) {
+func s3Quota(whose string, limits rgw.Quota, buckets []rgw.BucketStats, raise func(key string, value advice.Text) advice.Remedy) (findings []*Finding) {
 	var size, objects int64
 	for _, b := range buckets {
 		size += b.Usage.Main.Size
@@ -235,11 +235,11 @@ func s3Quota(whose string, limits rgw.Quota, buckets []rgw.BucketStats, raise fu
 	}
 
 	if limits.Enabled && limits.MaxSize >= 0 {
-		remedy := "delete objects, or " + raise(bucketconfig.MaxSize, doubled(size, limits.MaxSize, resource.BinarySI))
+		remedy := raise(bucketconfig.MaxSize, doubled(size, limits.MaxSize, resource.BinarySI))
 		findings = append(findings, quota("size quota of "+whose, size, limits.MaxSize, kit.Bytes, remedy))
 	}
 	if limits.Enabled && limits.MaxObjects >= 0 {
-		remedy := "delete objects, or " + raise(bucketconfig.MaxObjects, doubled(objects, limits.MaxObjects, resource.DecimalSI))
+		remedy := raise(bucketconfig.MaxObjects, doubled(objects, limits.MaxObjects, resource.DecimalSI))
 		findings = append(findings, quota("object quota of "+whose, objects, limits.MaxObjects, countObjects, remedy))
 	}
 	return findings
@@ -252,8 +252,9 @@ func (g gateway) bucketQuotas(ctx context.Context, bucket string) ([]*Finding, e
 		return nil, err
 	}
 
-	findings := s3Quota("bucket "+bucket, stats.Quota, []rgw.BucketStats{stats}, func(string, advice.Text) advice.Text {
-		return "raise " + bucketconfig.BucketMaxSize + " or " + bucketconfig.BucketMaxObjects + " in spec.additionalConfig of the claim that created the bucket"
+	findings := s3Quota("bucket "+bucket, stats.Quota, []rgw.BucketStats{stats}, func(string, advice.Text) advice.Remedy {
+		return advice.Do("delete objects, or raise %s or %s in spec.additionalConfig of the claim that created the bucket",
+			bucketconfig.BucketMaxSize, bucketconfig.BucketMaxObjects)
 	})
 
 	// The ID of an account is RGW and 17 digits, which no user may have.
@@ -284,12 +285,12 @@ func (g gateway) userQuotas(ctx context.Context, user string) ([]*Finding, error
 
 	claim, generated := g.claimOf(user)
 	if !generated {
-		return s3Quota("S3 user "+user, info.Quota, buckets, func(key string, _ advice.Text) advice.Text {
-			return advice.Format("raise spec.quotas.%s of CephObjectStoreUser %s", key, user)
+		return s3Quota("S3 user "+user, info.Quota, buckets, func(key string, _ advice.Text) advice.Remedy {
+			return advice.Do("delete objects, or raise spec.quotas.%s of CephObjectStoreUser %s", key, user)
 		}), nil
 	}
-	return s3Quota("bucket claim "+claim.String(), info.Quota, buckets, func(key string, value advice.Text) advice.Text {
-		return advice.Format("raise the limit, also in the claim's manifest: kubectl -n %s patch obc %s --type=merge "+names.FieldManagerFlag+
-			` -p '{"spec":{"additionalConfig":{"%s":"%s"}}}'`, claim.Namespace, claim.Name, key, value)
+	return s3Quota("bucket claim "+claim.String(), info.Quota, buckets, func(key string, value advice.Text) advice.Remedy {
+		return advice.Do("delete objects, or raise the limit, also in the claim's manifest").Kubectl(claim.Namespace,
+			"patch obc %s --type=merge "+names.FieldManagerFlag+` -p '{"spec":{"additionalConfig":{"%s":"%s"}}}'`, claim.Name, key, value)
 	}), nil
 }

@@ -16,9 +16,9 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/health"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/health"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -154,15 +154,18 @@ func (q *inquiry) restarted(pod *corev1.Pod) *Finding {
 	f := newFinding(podTitle(pod))
 	f.State = Warning
 	f.Message = "runs again, but " + q.ago(at) + " it " + diagnosis.Problem
-	return f.suggest(ifItReturns(runnableIn(trustedRemedy(diagnosis.Remedy), pod.Namespace)))
+	return f.suggest(ifItReturns(diagnosis.Remedy))
 }
 
-// ifItReturns words a remedy, which may be "", for a fault that is over.
-func ifItReturns(remedy advice.Text) advice.Text {
-	if remedy == "" {
-		return ""
+// ifItReturns words a remedy, which may be empty, for a fault that is over.
+func ifItReturns(remedy advice.Remedy) advice.Remedy {
+	if len(remedy) == 0 {
+		return nil
 	}
-	return "if it happens again, " + remedy
+
+	remedy = slices.Clone(remedy)
+	remedy[0].Text = strings.TrimSuffix("if it happens again, "+remedy[0].Text, ", ")
+	return remedy
 }
 
 // recentOSDPods returns the pods of the OSDs that were marked down lately. Every restart of an OSD does that.
@@ -232,9 +235,8 @@ func (q *inquiry) flapping(pod *corev1.Pod) *Finding {
 }
 
 // networkRemedy is for a daemon that runs on a node, and that the other daemons do not reach.
-func networkRemedy(node string, ports advice.Text) advice.Text {
-	return "check the network of node " + advice.Name(node) + ": " + ports + " must be open to all nodes, with the same MTU; " +
-		"if they are, the node or its disk is stalling"
+func networkRemedy(node string, ports advice.Text) advice.Remedy {
+	return advice.Do("check the network of node %s: %s must be open to all nodes, with the same MTU; if they are, the node or its disk is stalling", node, ports)
 }
 
 var slowRequestsLogged = regexp.MustCompile(`^Health check (?:failed|update): (.*) \(SLOW_OPS\)$`)

@@ -69,6 +69,12 @@ func (a Answer) WriteVerdict(page display.Page, limit int) {
 // Causes returns the number of causes, of problems and warnings together.
 func (a Answer) Causes() int { return len(a.RootCauses) + len(a.OtherWarnings) }
 
+// Advised returns the causes that have a remedy, in the order in which they are printed. So the first step of the first is
+// the first "Do:".
+func (a Answer) Advised() []Finding {
+	return slices.DeleteFunc(slices.Concat(a.RootCauses, a.OtherWarnings), func(cause Finding) bool { return len(cause.Steps) == 0 })
+}
+
 func (a Answer) headline() string {
 	subject := a.Chain.Subject
 	count := len(a.RootCauses)
@@ -102,7 +108,7 @@ func WriteCauses(page display.Page, state State, causes []Finding) {
 	written := map[string]bool{}
 
 	for i, first := range causes {
-		sharesRemedy := func(other Finding) bool { return other.Remedy == first.Remedy }
+		sharesRemedy := func(other Finding) bool { return slices.Equal(other.Steps, first.Steps) }
 		if slices.ContainsFunc(causes[:i], sharesRemedy) {
 			continue
 		}
@@ -114,7 +120,7 @@ func WriteCauses(page display.Page, state State, causes []Finding) {
 		for _, cause := range group {
 			// Without a remedy, the user needs the operator's code to look the cause up.
 			statement := cause.statement()
-			if cause.Remedy == "" {
+			if len(cause.Steps) == 0 {
 				statement = cause.statementWithReason()
 			}
 
@@ -123,12 +129,12 @@ func WriteCauses(page display.Page, state State, causes []Finding) {
 			writeEffects(body, cause.Affects, written)
 		}
 
-		if first.Remedy != "" {
-			page.Labeled(display.Good, "Do:", labelColumns).Remedy(first.Remedy)
+		if len(first.Steps) > 0 {
+			page.Labeled(display.Good, "Do:", labelColumns).Remedy(first.Steps)
 		}
 		for _, cause := range group {
 			if cause.Tip != "" && !written[cause.Tip] {
-				page.Labeled(display.Plain, "Tip:", labelColumns).Remedy(cause.Tip)
+				page.Labeled(display.Plain, "Tip:", labelColumns).Remedy(cause.TipSteps)
 				written[cause.Tip] = true
 			}
 		}

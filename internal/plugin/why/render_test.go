@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
@@ -11,10 +12,17 @@ import (
 // and shows its reason because it has no remedy.
 func TestCausesThatShareARemedyKeepTheirTips(t *testing.T) {
 	var out strings.Builder
+	cause := func(subject, message, reason string, remedy, tip advice.Remedy) Finding {
+		f := newFinding(subject).is(Problem, "%s", message).withReason(reason).suggest(remedy)
+		f.setTip(tip)
+		return *f
+	}
+	start := advice.Do("start it")
+	revert := advice.Do("revert the spec")
 	WriteCauses(display.NewPage(&out), Problem, []Finding{
-		{Subject: "osd.1", Message: "down", Reason: "OSDDown", Remedy: "start it"},
-		{Subject: "osd.2", Message: "down", Remedy: "start it", Tip: "revert the spec"},
-		{Subject: "osd.3", Message: "waits", Reason: "NoKey", Tip: "revert the spec"},
+		cause("osd.1", "down", "OSDDown", start, nil),
+		cause("osd.2", "down", "", start, revert),
+		cause("osd.3", "waits", "NoKey", nil, revert),
 	})
 
 	const want = `Cause: osd.1: down

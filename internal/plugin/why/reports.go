@@ -10,16 +10,40 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-// This file turns the operator's reports into findings. A report is a component in the status of a CephCluster that is not
-// done, or a condition that is a problem.
+// This file turns the operator's reports into findings. A report is an entry of status.problems of a CephCluster.
+
+// reportsOf returns the problems of a cluster's components, in the order in which those start, and then those of its conditions.
+// It leaves out the settings without effect, which say nothing about the cluster's health.
+func reportsOf(cl *cephv1.CephCluster) []cephv1.Problem {
+	leftOut := []string{names.ConditionCephxKeysRotated, names.ConditionSettingsIgnored, names.ConditionOSDSettingsPending,
+		names.ConditionProgressing, names.ConditionStopped, names.ConditionNodeMaintenance}
+	problems := slices.DeleteFunc(kube.Problems(cl), func(p cephv1.Problem) bool { return slices.Contains(leftOut, p.Type) })
+
+	position := func(p cephv1.Problem) int { return slices.Index(append(names.Components(), p.Type), p.Type) }
+	slices.SortStableFunc(problems, func(a, b cephv1.Problem) int { return position(a) - position(b) })
+	return problems
+}
+
+// findReport returns the main problem of a component or condition, or nil. The cluster may be nil.
+func findReport(cl *cephv1.CephCluster, source string) *cephv1.Problem {
+	if cl == nil {
+		return nil
+	}
+	if problems := plugin.ProblemsOf(cl, source); len(problems) > 0 {
+		return &problems[0]
+	}
+	return nil
+}
 
 // componentSubjects names what each of the operator's components looks after, because users do not know the components.
 // The reports of the others, and all conditions, are about the CephCluster itself.
@@ -42,18 +66,18 @@ var componentSubjects = map[string]string{
 // needsNoHelp reports whether the cluster has been ready before, and needs nobody's help now. Work that is unfinished is then
 // only a warning.
 func needsNoHelp(cl *cephv1.CephCluster) bool {
-	return cl.Status.ObservedGeneration > 0 && plugin.FindReport(cl, names.ConditionDegraded) == nil
+	return cl.Status.ObservedGeneration > 0 && findReport(cl, names.ConditionDegraded) == nil
 }
 
 // reportedProblem states one of the operator's reports as a problem.
-func reportedProblem(cl *cephv1.CephCluster, report plugin.Report) *Finding {
-	f := newFinding(cmp.Or(componentSubjects[report.Source], kit.Name(cl)))
-	f.is(Problem, "%s", report.Message).withReason(cmp.Or(report.Reason, report.Source)).suggestHint(cl.Namespace, report.Hint)
+func reportedProblem(cl *cephv1.CephCluster, report cephv1.Problem) *Finding {
+	f := newFinding(cmp.Or(componentSubjects[report.Type], kit.Name(cl)))
+	f.setFromOperator(Problem, report).withReason(cmp.Or(report.Reason, report.Type))
 	f.effect = effectOfReport(report)
 
-	// Each source is one cause. A repair of the mons is the exception: it pauses every component, and their reports are
+	// Each problem is one cause. A repair of the mons is the exception: it pauses every component, and their reports are
 	// merged.
-	f.causeKey = "report " + report.Source
+	f.causeKey = "report " + report.Type + " " + f.Message
 	if report.Reason == access.ReasonMonRepair {
 		f.Subject = kit.Name(cl)
 		f.causeKey = "report " + report.Reason
@@ -62,55 +86,51 @@ func reportedProblem(cl *cephv1.CephCluster, report plugin.Report) *Finding {
 }
 
 // effectOfReport says how a report appears among the effects of its cause.
-func effectOfReport(report plugin.Report) effect {
+func effectOfReport(report cephv1.Problem) effect {
 	switch {
-	case slices.Contains([]string{names.ConditionOSDsUp, names.ConditionOSDReplacement, names.ConditionOSDRemoval}, report.Source):
+	case slices.Contains([]string{names.ConditionOSDsUp, names.ConditionOSDReplacement, names.ConditionOSDRemoval}, report.Type):
 		return effect{hidden: true} // the OSDs are listed themselves
-	case report.Source == names.ConditionReady, report.Source == names.ConditionDegraded:
+	case report.Type == names.ConditionReady, report.Type == names.ConditionDegraded:
 		return effect{hidden: true} // they quote their cause
 	case report.Reason == rollout.ReasonOrder:
 		return effect{message: "not upgraded yet"}
 	case report.Reason == rollout.ReasonNotRecovered:
-		return effect{message: "their update has stopped, because " + report.Object + " has not come back from it"}
+		return effect{message: "their update has stopped, because " + report.Subject + " has not come back from it"}
 	case report.Reason == "MonOutOfQuorum":
 		return effect{message: report.Message, supersedesPrefix: "mon."}
-	case report.Source == names.ComponentDisruption:
-		// The message ends with the reason for the refusal, which would retell the cause.
-		const refusal = "may be evicted"
-		if who, _, refused := strings.Cut(report.Message, refusal); refused {
-			return effect{message: who + refusal}
-		}
+	case report.Type == names.ComponentDisruption:
+		return effect{message: "no OSD may be evicted"} // the message would retell the cause
 	}
 	return effect{message: report.Message}
 }
 
 // reportFinding states one of the operator's reports, without its causes. Unlike reportedProblem, it makes a warning of a
 // report that does no harm, and adds the remedies that the operator does not give.
-func reportFinding(cl *cephv1.CephCluster, report plugin.Report) *Finding {
+func reportFinding(cl *cephv1.CephCluster, report cephv1.Problem) *Finding {
 	f := reportedProblem(cl, report)
 
-	waiting := report.Waiting || report.Reason == "SpecChanged"
-	stopsNothing := report.Source == names.ComponentNodeDaemons || report.Source == names.ConditionCephReleaseOld
+	waiting := report.Severity == cephv1.Waiting && report.Reason != kit.ReasonInvalidSpec
+	stopsNothing := report.Type == names.ComponentNodeDaemons || report.Type == names.ConditionCephReleaseOld || report.Severity == cephv1.Warning
 	if (waiting && needsNoHelp(cl)) || stopsNothing {
 		f.State = Warning
 	}
 
 	switch {
-	case report.Source == names.ConditionCephReleaseOld && cl.Spec.IsExternal():
+	case report.Type == names.ConditionCephReleaseOld && cl.Spec.IsExternal():
 		f.replaceRemedy(askProvider)
-	case report.Source == names.ConditionCephReleaseOld:
-		f.suggest("change the image as in " + names.DocsURL + "operations/upgrading.md")
+	case report.Type == names.ConditionCephReleaseOld:
+		f.suggest(advice.Do("change the image").Guide("operations/upgrading.md"))
 	case report.Reason == kit.ReasonInvalidSpec:
 		f.State = Problem
-		f.suggest("correct that field%s", whereToEdit(cl, "CephCluster"))
+		f.suggest(editSpec("correct that field", cl))
 	case report.Reason == rollout.ReasonRestarting:
-		f.suggest("wait while the operator restarts them; to follow that: kubectl castellan -n %s status --watch", cl.Namespace)
+		f.suggest(advice.Do("wait while the operator restarts them; to follow that").Plugin(cl.Namespace, "status --watch"))
 	}
 	return f
 }
 
 // explainReport explains one of the operator's reports, with the daemons, disks or other reports that cause it.
-func (q *inquiry) explainReport(cl *cephv1.CephCluster, r plugin.Report) *Finding {
+func (q *inquiry) explainReport(cl *cephv1.CephCluster, r cephv1.Problem) *Finding {
 	f := reportFinding(cl, r)
 	namespace := cl.Namespace
 
@@ -125,23 +145,23 @@ func (q *inquiry) explainReport(cl *cephv1.CephCluster, r plugin.Report) *Findin
 		return f
 	case r.Reason == rollout.ReasonNotRecovered:
 		// The daemon's pod says what fails, and only the report knows that an edit has caused it.
-		f.effect.tip = f.Remedy
-		if kind, id, _ := strings.Cut(r.Object, "."); slices.Contains(daemonTypes(), kind) {
+		f.effect.tip = f.Steps
+		if kind, id, _ := strings.Cut(r.Subject, "."); slices.Contains(daemonTypes(), kind) {
 			f.needs(q.daemon(namespace, kind, id).nilIfOK())
 		}
 	case r.Reason == rollout.ReasonOrder:
-		f.needs(asCausesOf(f.State, q.earlierRollouts(cl, r.Source))...)
-	case r.Source == names.ComponentMon:
+		f.needs(asCausesOf(f.State, q.earlierRollouts(cl, r.Type))...)
+	case r.Type == names.ComponentMon:
 		f.needs(q.downDaemons(namespace, "mon")...)
-	case r.Source == names.ComponentMgr, r.Source == names.ConditionMgrUnschedulable:
+	case r.Type == names.ComponentMgr, r.Type == names.ConditionMgrUnschedulable:
 		f.needs(q.downDaemons(namespace, "mgr")...)
-	case r.Source == names.ComponentOSD, r.Source == names.ConditionOSDsUp:
+	case r.Type == names.ComponentOSD, r.Type == names.ConditionOSDsUp:
 		f.needs(q.downDaemons(namespace, "osd")...)
-	case r.Source == names.ComponentDisruption:
+	case r.Type == names.ComponentDisruption:
 		f.needs(q.causesOfClosedBudget(cl, r, f.State)...)
-	case r.Source == names.ConditionOSDReplacement, r.Source == names.ConditionOSDRemoval:
+	case r.Type == names.ConditionOSDReplacement, r.Type == names.ConditionOSDRemoval:
 		f.needs(q.replacements(cl, func(f *Finding) *Finding { return f })...)
-	case r.Reason == "PodNotRunning" && r.Source != names.ComponentNodeDaemons:
+	case r.Reason == "PodNotRunning" && r.Type != names.ComponentNodeDaemons:
 		f.needs(q.deniedDaemons(f, namespace)...).needs(q.troubledDaemons(f, namespace)...)
 	}
 	return f
@@ -161,8 +181,8 @@ func (q *inquiry) reportedCause(namespace, daemon string) *Finding {
 		return nil
 	}
 
-	for _, r := range plugin.Reports(cl) {
-		if r.Object == daemon && saysMoreThanThePod(r.Reason) {
+	for _, r := range reportsOf(cl) {
+		if r.Subject == daemon && saysMoreThanThePod(r.Reason) {
 			return reportedProblem(cl, r)
 		}
 	}
@@ -176,7 +196,7 @@ func (q *inquiry) monRepair(namespace string) *Finding {
 		return nil
 	}
 
-	for _, r := range plugin.Reports(cl) {
+	for _, r := range reportsOf(cl) {
 		if r.Reason == access.ReasonMonRepair {
 			return reportedProblem(cl, r)
 		}
@@ -193,7 +213,7 @@ func (q *inquiry) earlierRollouts(cl *cephv1.CephCluster, component string) (fin
 		if earlier == component {
 			break
 		}
-		if r := plugin.FindReport(cl, earlier); r != nil {
+		if r := findReport(cl, earlier); r != nil {
 			findings = append(findings, q.explainReport(cl, *r))
 		}
 	}
@@ -201,9 +221,9 @@ func (q *inquiry) earlierRollouts(cl *cephv1.CephCluster, component string) (fin
 }
 
 // causesOfClosedBudget explains why the disruption budget lets no OSD stop. state is that of the budget's report.
-func (q *inquiry) causesOfClosedBudget(cl *cephv1.CephCluster, r plugin.Report, state State) (causes []*Finding) {
+func (q *inquiry) causesOfClosedBudget(cl *cephv1.CephCluster, r cephv1.Problem, state State) (causes []*Finding) {
 	// A lost key keeps the budget closed, even after the OSDs that are down have returned.
-	if keys := plugin.FindReport(cl, names.ComponentEncryption); keys != nil && r.Reason == budget.ReasonKey {
+	if keys := findReport(cl, names.ComponentEncryption); keys != nil && r.Reason == budget.ReasonKey {
 		return asCausesOf(state, []*Finding{q.explainReport(cl, *keys)})
 	}
 	if down := q.downDaemons(cl.Namespace, "osd"); len(down) > 0 {
@@ -220,7 +240,7 @@ func (q *inquiry) causesOfClosedBudget(cl *cephv1.CephCluster, r plugin.Report, 
 	case budget.ReasonHeld:
 		holding := []string{rollout.ReasonRestarting, rollout.ReasonNotRecovered}
 		for _, component := range rolloutOrder {
-			if holder := plugin.FindReport(cl, component); holder != nil && slices.Contains(holding, holder.Reason) {
+			if holder := findReport(cl, component); holder != nil && slices.Contains(holding, holder.Reason) {
 				causes = append(causes, q.explainReport(cl, *holder))
 			}
 		}
@@ -259,16 +279,15 @@ func (q *inquiry) replacement(namespace string, entry cephv1.OSDReplacement) *Fi
 		progress += ", " + entry.Progress
 	}
 
-	waitingFor, hint := cephv1.SplitHint(entry.WaitingFor)
-	f.is(Problem, "its %s %s: %s", operation.Noun(), progress, waitingFor).withReason(string(entry.Phase))
+	f.is(Problem, "its %s %s: %s", operation.Noun(), progress, entry.WaitingFor).withReason(string(entry.Phase))
 
-	// A hint of the operator comes first, because it knows more.
-	f.suggestHint(namespace, hint)
+	// The operator's remedy comes first, because it knows more.
+	f.suggest(entry.Remedy)
 	switch {
 	case entry.Phase == cephv1.OSDReplacementRefused:
-		return f.suggest("withdraw the request: kubectl castellan -n %s osd %s cancel %d", namespace, operation.Verb(), entry.ID)
+		return f.suggest(advice.Do("withdraw the request").Plugin(namespace, "osd %s cancel %d", operation.Verb(), entry.ID))
 	case entry.Reason == "AwaitingSwap":
-		return f.suggest("insert the blank disk, and the rebuild starts by itself")
+		return f.suggest(advice.Do("insert the blank disk, and the rebuild starts by itself"))
 	}
-	return f.suggest("once that is over, the operator continues by itself")
+	return f.suggest(advice.Do("once that is over, the operator continues by itself"))
 }

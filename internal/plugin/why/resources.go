@@ -14,6 +14,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/cluster/certificate"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -50,7 +51,7 @@ func (q *inquiry) clusterNamespaceFor(namespace string) string {
 // markIfUnreconciled makes f a problem and returns true if the operator has not reconciled an object's current spec.
 func (q *inquiry) markIfUnreconciled(f *Finding, obj client.Object) bool {
 	if kube.Skipped(obj) {
-		f.is(Problem, "is labeled %s", names.DoNotReconcileLabel).suggest("remove the label to let the operator reconcile it")
+		f.is(Problem, "is labeled %s", names.DoNotReconcileLabel).suggest(advice.Do("remove the label to let the operator reconcile it"))
 		return true
 	}
 
@@ -58,11 +59,11 @@ func (q *inquiry) markIfUnreconciled(f *Finding, obj client.Object) bool {
 		return false
 	}
 
-	remedy := advice.Format("check that the operator watches namespace %s: see ROOK_CURRENT_NAMESPACE_ONLY in "+names.DocsURL+"guides/operator.md",
-		obj.GetNamespace())
+	remedy := advice.Do("check that the operator watches namespace %s, by its setting ROOK_CURRENT_NAMESPACE_ONLY", obj.GetNamespace()).
+		Guide("guides/operator.md")
 	if kit.KindOf(obj) == "ObjectBucketClaim" {
-		remedy = "set enableBucketClaims in the chart rook-ceph or apply bucket-claims.yaml from the release's manifests, " +
-			"and check that the StorageClass's provisioner is <cluster namespace>." + names.BucketProvisioner
+		remedy = advice.Do("set enableBucketClaims in the chart rook-ceph or apply bucket-claims.yaml from the release's manifests, " +
+			"and check that the StorageClass's provisioner is <cluster namespace>." + names.BucketProvisioner)
 	}
 	f.is(Problem, "the operator has not reconciled it").suggest(remedy).needs(q.operator(q.clusterNamespaceFor(obj.GetNamespace())))
 	return true
@@ -83,10 +84,10 @@ func (q *inquiry) markIfWrongNamespace(f *Finding, obj *unstructured.Unstructure
 
 	f.is(Problem, "looks for its CephCluster in namespace %s, but that is in %s", expectedIn, cluster)
 	f.DependsOn = nil
-	f.replaceRemedy("delete it, and create it in namespace %s", cluster)
+	f.replaceRemedy(advice.Do("delete it, and create it in namespace %s", cluster))
 	field := map[string]string{"CephObjectStoreUser": "clusterNamespace", "CephBucketTopic": "objectStoreNamespace"}[obj.GetKind()]
 	if field != "" {
-		f.replaceRemedy("set spec.%s to %s, and list %s in spec.allowUsersInNamespaces of the CephObjectStore", field, cluster, obj.GetNamespace())
+		f.replaceRemedy(advice.Do("set spec.%s to %s, and list %s in spec.allowUsersInNamespaces of the CephObjectStore", field, cluster, obj.GetNamespace()))
 	}
 	return true
 }
@@ -104,7 +105,7 @@ func (q *inquiry) bucketProvisioner(className string) *Finding {
 		return nil
 	}
 	return newFinding("provisioner of StorageClass "+className).is(Problem, "is %s, which does not fit the namespace of the CephCluster", class.Provisioner).
-		suggest("unless the chart rook-ceph sets obcProvisionerNamePrefix, set it to %s in a new StorageClass %s that replaces the present one", usual, className)
+		suggest(advice.Do("unless the chart rook-ceph sets obcProvisionerNamePrefix, set it to %s in a new StorageClass %s that replaces the present one", usual, className))
 }
 
 // missingOSDs explains why a cluster may have fewer OSDs than it should. Once it has some, its other problems are not
@@ -118,7 +119,7 @@ func (q *inquiry) missingOSDs(namespace string) []*Finding {
 
 	found = append(found, q.operator(namespace).nilIfOK())
 	for _, component := range []string{names.ComponentProvisioning, names.ComponentOSD} {
-		if r := plugin.FindReport(cl, component); r != nil {
+		if r := findReport(cl, component); r != nil {
 			found = append(found, q.explainReport(cl, *r))
 		}
 	}
@@ -161,7 +162,7 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	}
 	if unreconciled && obj.GetDeletionTimestamp() != nil {
 		f.Message = "is being deleted, and " + f.Message
-		f.replaceRemedy(trustedRemedy(kit.UndoDeletion(obj, gvk, f.Remedy)))
+		f.replaceRemedy(kit.UndoDeletion(obj, gvk, f.Steps))
 	}
 
 	if !unreconciled {
@@ -173,15 +174,15 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		case !names.IsProblem(state.Type, state.Status):
 			f.is(OK, "ready")
 		case state.Reason == kit.ReasonInvalidSpec:
-			return f.invalidSpec(obj, clusterNamespace, state.Message)
+			return f.invalidSpec(obj, plugin.ProblemsOf(obj, state.Type)[0])
 		case state.Reason == "WaitingForOSDs" && q.cephCluster(clusterNamespace) != nil:
-			return f.setFromOperator(Problem, clusterNamespace, state.Message).withReason(state.Reason).needs(q.missingOSDs(clusterNamespace)...)
+			return f.setFromOperator(Problem, plugin.ProblemsOf(obj, state.Type)[0]).needs(q.missingOSDs(clusterNamespace)...)
 		case awaitsCluster(state.Reason) && len(offline) == 0 && q.cephCluster(clusterNamespace) != nil:
-			return f.setFromOperator(Problem, clusterNamespace, state.Message).withReason(state.Reason).needs(q.cluster(clusterNamespace))
+			return f.setFromOperator(Problem, plugin.ProblemsOf(obj, state.Type)[0]).needs(q.cluster(clusterNamespace))
 		case state.Type == names.ConditionDeletionIsBlocked:
 			f = blockedDeletion(obj).needs(f.DependsOn...)
 		default:
-			f.setFromOperator(Problem, clusterNamespace, state.Message).withReason(state.Reason)
+			f.setFromOperator(Problem, plugin.ProblemsOf(obj, state.Type)[0])
 		}
 	}
 
@@ -240,34 +241,43 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	return f
 }
 
-// invalidSpec sets the verdict on a resource whose spec the operator refuses with a message.
-func (f *Finding) invalidSpec(obj client.Object, namespace, message string) *Finding {
+// invalidSpec sets the verdict on a resource whose spec the operator refuses.
+func (f *Finding) invalidSpec(obj client.Object, problem cephv1.Problem) *Finding {
 	// A field can also be refused because an administrator has not allowed it. The message then names that setting.
-	return f.setFromOperator(Problem, namespace, message).
-		suggest("change what the cause names; if that is this resource's field, correct it%s", whereToEdit(obj, kit.KindOf(obj)))
+	return f.is(Problem, "%s", problem.Statement()).suggest(problem.Remedy).
+		suggest(editSpec("change what the cause names; if that is this resource's field, correct it", obj))
 }
 
-// conditionFinding states a condition of a resource. namespace is that of its cluster.
-func conditionFinding(obj client.Object, c metav1.Condition, state State, namespace string) *Finding {
-	f := newFinding(kit.Name(obj)).setFromOperator(state, namespace, c.Type+": "+c.Message)
+// conditionFinding warns of a problem that a condition of a resource reports.
+func conditionFinding(obj client.Object, problem cephv1.Problem) *Finding {
+	f := newFinding(kit.Name(obj)).is(Warning, "%s: %s", problem.Type, problem.Statement()).suggest(problem.Remedy)
 
 	// One reason covers several faults. So two resources are merged only if they also have the same remedy or, without one,
 	// the same message.
-	f.causeKey = "condition " + c.Type + " " + c.Reason + " " + cmp.Or(f.Remedy, f.Message)
+	f.causeKey = "condition " + problem.Type + " " + problem.Reason + " " + cmp.Or(f.Remedy, f.Message)
 	return f
+}
+
+// expiringCertificate returns a warning for an object's certificate that expires soon, or a problem for one that has expired.
+func expiringCertificate(obj client.Object, problem cephv1.Problem) *Finding {
+	state := Warning
+	if problem.Reason == certificate.ReasonExpired {
+		state = Problem
+	}
+	return newFinding("certificate of "+kit.Name(obj)).is(state, "%s", problem.Statement()).suggest(problem.Remedy)
 }
 
 // otherConditions explains the conditions of a resource that are problems, apart from those that decide its own state.
 func (q *inquiry) otherConditions(obj *unstructured.Unstructured, clusterNamespace string, own State) (findings []*Finding) {
-	for _, condition := range kube.Conditions(obj) {
-		if condition.Type == names.ConditionReady || condition.Type == names.ConditionDeletionIsBlocked || !names.IsProblem(condition.Type, condition.Status) {
+	for _, condition := range kube.Problems(obj) {
+		if condition.Type == names.ConditionReady || condition.Type == names.ConditionDeletionIsBlocked {
 			continue
 		}
 
-		f := conditionFinding(obj, condition, Warning, clusterNamespace)
+		f := conditionFinding(obj, condition)
 		switch {
 		case condition.Type == names.ConditionCertificateExpiring && own == OK: // otherwise it would hide the resource's own problem
-			f = expiringCertificate(obj)
+			f = expiringCertificate(obj, condition)
 		case condition.Type == names.ConditionSynced && condition.Reason == copies.ReasonMasterUnreachable: // it is why a new user or bucket fails
 			f.State = Problem
 		case condition.Type == names.ConditionRedundancyReduced && q.cephCluster(clusterNamespace) != nil:
@@ -337,19 +347,19 @@ func (q *inquiry) withDeployments(f *Finding, owner client.Object) *Finding {
 	return f
 }
 
-// whereToEdit ends a remedy that changes the spec of obj. A tool that applies obj would undo a change made with kubectl.
-func whereToEdit(obj metav1.Object, kind string) advice.Text {
+// editSpec returns a remedy that makes a change to the spec of obj. A tool that applies obj would undo a change made with kubectl.
+func editSpec(change advice.Text, obj client.Object) advice.Remedy {
 	if release, ok := names.HelmRelease(obj); ok {
-		return advice.Format(" in the values of HelmRelease %s/%s", release.Namespace, release.Name)
+		return advice.Do("%s in the values of HelmRelease %s/%s", change, release.Namespace, release.Name)
 	}
 	if kustomization, ok := names.Kustomization(obj); ok {
-		return advice.Format(" in the source of Kustomization %s/%s", kustomization.Namespace, kustomization.Name)
+		return advice.Do("%s in the source of Kustomization %s/%s", change, kustomization.Namespace, kustomization.Name)
 	}
 	if application, _ := names.ArgoCDTracking(obj); application != "" {
-		return advice.Format(" in the source of Application %s", application)
+		return advice.Do("%s in the source of Application %s", change, application)
 	}
 	if release := obj.GetAnnotations()["meta.helm.sh/release-name"]; release != "" {
-		return advice.Format(" in the values of Helm release %s", release)
+		return advice.Do("%s in the values of Helm release %s", change, release)
 	}
-	return advice.Format(": kubectl -n %s edit %s %s", obj.GetNamespace(), strings.ToLower(kind), obj.GetName())
+	return advice.Do(change).Kubectl(obj.GetNamespace(), "edit %s %s", strings.ToLower(kit.KindOf(obj)), obj.GetName())
 }

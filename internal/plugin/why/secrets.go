@@ -16,7 +16,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
@@ -32,9 +31,9 @@ type login struct {
 	required bool
 	// forExpansion means that only the expansion of a volume needs the step, so a problem with it is only a warning.
 	forExpansion bool
-	// renameAdvice says how to make the object name another Secret, and may have the placeholders of volume.expandRemedy. It
-	// is "" if the object cannot be edited, and must be replaced.
-	renameAdvice advice.Text
+	// renameAdvice says how to make the object name another Secret, and may have the placeholders of Volume.Fill. It
+	// is nil if the object cannot be edited, and must be replaced.
+	renameAdvice advice.Remedy
 }
 
 // classLogin returns the Secret that the parameters of a class name for a step.
@@ -68,7 +67,7 @@ func volumeLogins(v volume, pv *corev1.PersistentVolume) []login {
 		// The annotation for the namespace has the same name with "space" appended.
 		const annotation = "volume.kubernetes.io/provisioner-deletion-secret-name"
 		l := of("provisioner", &corev1.SecretReference{Name: pv.Annotations[annotation], Namespace: pv.Annotations[annotation+"space"]})
-		l.renameAdvice = keepData + v.annotateWithSecret("pv {pv}", annotation)
+		l.renameAdvice = keepData.Otherwise(v.annotateWithSecret("pv {pv}", annotation))
 		return []login{l}
 	}
 
@@ -84,8 +83,8 @@ func volumeLogins(v volume, pv *corev1.PersistentVolume) []login {
 	expand.required = true
 	if csi.ControllerExpandSecretRef == nil {
 		own := v.ownSecret(expand.step)
-		expand.renameAdvice = "name the Secret in the StorageClass for future volumes, and in this volume, which then grows within five minutes: " +
-			advice.Format(`kubectl patch pv {pv} -p '{"spec":{"csi":{"controllerExpandSecretRef":{"namespace":"%s","name":"%s"}}}}'`, own.Namespace, own.Name)
+		expand.renameAdvice = advice.Do("name the Secret in the StorageClass for future volumes, and in this volume, which then grows within five minutes").
+			Command(`kubectl patch pv {pv} -p '{"spec":{"csi":{"controllerExpandSecretRef":{"namespace":"%s","name":"%s"}}}}'`, own.Namespace, own.Name)
 	}
 	return append(logins, expand, of("node-expand", csi.NodeExpandSecretRef))
 }
@@ -99,7 +98,7 @@ func (v volume) ownSecret(step string) corev1.SecretReference {
 		node = clientprofile.SecretRBDNode
 	}
 
-	ref := corev1.SecretReference{Name: provisioner, Namespace: cmp.Or(v.cluster, "CLUSTER_NAMESPACE")}
+	ref := corev1.SecretReference{Name: provisioner, Namespace: cmp.Or(v.Cluster, "CLUSTER_NAMESPACE")}
 	if strings.HasPrefix(step, "node-") {
 		ref.Name = node
 	}
@@ -108,9 +107,10 @@ func (v volume) ownSecret(step string) corev1.SecretReference {
 
 // annotateWithSecret returns the remedy for an object that names its Secret in an annotation. The name of that annotation
 // ends with "-name", and "space" is appended for the one with the Secret's namespace.
-func (v volume) annotateWithSecret(object, annotation advice.Text) advice.Text {
+func (v volume) annotateWithSecret(object, annotation advice.Text) advice.Remedy {
 	own := v.ownSecret("provisioner")
-	return advice.Format("name the operator's Secret: kubectl annotate --overwrite %s %s=%s %[2]sspace=%[4]s", object, annotation, own.Name, own.Namespace)
+	return advice.Do("name the operator's Secret").
+		Command("kubectl annotate --overwrite %s %s=%s %[2]sspace=%[4]s", object, annotation, own.Name, own.Namespace)
 }
 
 // logins explains the Secrets of a class or volume. Several steps can share a Secret, which is listed again only if it has a
@@ -132,7 +132,10 @@ func (q *inquiry) logins(v volume, logins []login) (findings []*Finding) {
 // login explains a Secret. It returns nil if there is none to check.
 func (q *inquiry) login(v volume, l login) *Finding {
 	own := v.ownSecret(l.step)
-	rename := v.expandRemedy(cmp.Or(l.renameAdvice, advice.Format("name the Secret %s of namespace %s for %s {where}", own.Name, own.Namespace, l.step)))
+	rename := v.Fill(l.renameAdvice)
+	if l.renameAdvice == nil {
+		rename = v.Fill(advice.Do("name the Secret %s of namespace %s for %s {where}", own.Name, own.Namespace, l.step))
+	}
 	switch {
 	case l.ref == corev1.SecretReference{} && !l.required:
 		return nil
@@ -150,7 +153,7 @@ func (q *inquiry) login(v volume, l login) *Finding {
 		return f.is(Problem, "has the user %s, which lacks the permissions for %s of this driver", user, l.step).suggest(rename)
 	}
 	if found {
-		q.checkKey(f, &secret, v.cluster)
+		q.checkKey(f, &secret, v.Cluster)
 	}
 	if f.State != Problem {
 		return f
@@ -161,12 +164,12 @@ func (q *inquiry) login(v volume, l login) *Finding {
 	// be edited.
 	f.replaceRemedy(rename)
 	switch {
-	case v.External && l.ref.Namespace == v.cluster:
-		f.replaceRemedy("ask the provider's administrator for a current export, and import it as in " + names.DocsURL + "guides/external-cluster.md")
+	case v.External && l.ref.Namespace == v.Cluster:
+		f.replaceRemedy(advice.Do("ask the provider's administrator for a current export, and import it").Guide("guides/external-cluster.md"))
 	case l.ref == own:
-		f.replaceRemedy("the operator keeps this Secret; for an external cluster, import it as in " + names.DocsURL + "guides/external-cluster.md")
-		f.needs(q.setupOfCSI(v.cluster))
-	case v.PV != "" && l.renameAdvice == "" && v.cluster != "":
+		f.replaceRemedy(advice.Do("the operator keeps this Secret; for an external cluster, import it").Guide("guides/external-cluster.md"))
+		f.needs(q.setupOfCSI(v.Cluster))
+	case v.PV != "" && l.renameAdvice == nil && v.Cluster != "":
 		f.replaceRemedy(copySecret(own, l.ref))
 	}
 	return f
@@ -186,15 +189,15 @@ func mayDoStep(user string, v volume, step string) bool {
 }
 
 // copySecret is the remedy for a PersistentVolume whose Secret is missing or outdated. The key passes only through pipes.
-func copySecret(from, to corev1.SecretReference) advice.Text {
+func copySecret(from, to corev1.SecretReference) advice.Remedy {
 	var remedy advice.Text = "correct the StorageClass for future volumes; " +
 		"this volume keeps the name, so give it a copy of the operator's Secret, again after each key rotation"
 	if to.Namespace != from.Namespace {
 		remedy += advice.Format("; namespace %s must exist, and whoever may read its Secrets can then access all volumes", to.Namespace)
 	}
 	patch := advice.Format(`[{"op":"replace","path":"/metadata","value":{"namespace":"%s","name":"%s"}}]`, to.Namespace, to.Name)
-	return advice.Format("%s: kubectl -n %s get secret %s -o json | kubectl patch --local -f - --type=json -p '%s' -o json | "+
-		"kubectl apply --server-side --force-conflicts -f -", remedy, from.Namespace, from.Name, patch)
+	return advice.Do(remedy).Kubectl(from.Namespace, "get secret %s -o json | kubectl patch --local -f - --type=json -p '%s' -o json | "+
+		"kubectl apply --server-side --force-conflicts -f -", from.Name, patch)
 }
 
 // checkKey sets the state of f by comparing the key in a Secret with the one that Ceph has for its user. namespace is that of
@@ -218,7 +221,7 @@ func (q *inquiry) checkKey(f *Finding, secret *corev1.Secret, namespace string) 
 	case ceph.NotFound(err):
 		f.is(Problem, "names the user %s, which does not exist in Ceph", user)
 	case ceph.Errno(err) == syscall.EACCES && q.isExternal(namespace):
-		f.is(Unknown, "has a key for %s, which the provider does not let the operator check; kubectl castellan verify tries it", user)
+		f.is(Unknown, "has a key for %s, which the provider does not let the operator check; `kubectl castellan verify` tries it", user)
 	case err != nil:
 		f.is(Unknown, "its key was not checked: %v", err)
 	case key != entity.Key.Reveal() && key != entity.PendingKey.Reveal():
@@ -234,7 +237,7 @@ func (q *inquiry) setupOfCSI(namespace string) *Finding {
 	if namespace == "" {
 		return nil
 	}
-	if cl := q.cephCluster(namespace); cl.Status.ObservedGeneration == 0 || plugin.FindReport(cl, names.ComponentCSI) != nil {
+	if cl := q.cephCluster(namespace); cl.Status.ObservedGeneration == 0 || findReport(cl, names.ComponentCSI) != nil {
 		return q.cluster(namespace)
 	}
 	return q.operator(namespace).nilIfOK()

@@ -52,9 +52,9 @@ func (q *inquiry) snapshot(namespace, name string) *Finding {
 func (q *inquiry) contentOfReadySnapshot(snapshot *unstructured.Unstructured) *Finding {
 	content, f, found := q.getSnapshotObject("VolumeSnapshotContent", "", stringField(snapshot, "status.boundVolumeSnapshotContentName"))
 	if f.absent {
-		f.replaceRemedy("Ceph may still have the data, so apply it again from a backup, " +
+		f.replaceRemedy(advice.Do("Ceph may still have the data, so apply it again from a backup, " +
 			"with this snapshot's name and namespace and no uid in spec.volumeSnapshotRef; " +
-			"without a backup, take a new snapshot")
+			"without a backup, take a new snapshot"))
 	}
 	if !found {
 		return f
@@ -71,13 +71,13 @@ func (q *inquiry) contentOfReadySnapshot(snapshot *unstructured.Unstructured) *F
 	case !sameName || !sameUID:
 		f.DependsOn = nil
 		return f.is(Problem, "belongs to another VolumeSnapshot, which was created as %s", owner).
-			suggest("keep it, because it has the data of that snapshot, and take a new snapshot")
+			suggest(advice.Do("keep it, because it has the data of that snapshot, and take a new snapshot"))
 	case !ready:
-		return f.setFromMessage(Problem, "not ready", stringField(content, "status.error.message"), v, "take a new snapshot, and keep this one until that is ready")
+		return f.setFromMessage(Problem, "not ready", stringField(content, "status.error.message"), v, advice.Do("take a new snapshot, and keep this one until that is ready"))
 	case content.GetDeletionTimestamp() != nil:
 		f.is(Warning, "deleted, and goes with its VolumeSnapshot").
-			suggest("if it was deleted by mistake, keep its data: "+
-				`kubectl patch volumesnapshotcontent %s --type=merge -p '{"spec":{"deletionPolicy":"Retain"}}'`, content.GetName())
+			suggest(advice.Do("if it was deleted by mistake, keep its data").
+				Command(`kubectl patch volumesnapshotcontent %s --type=merge -p '{"spec":{"deletionPolicy":"Retain"}}'`, content.GetName()))
 	}
 
 	// A problem with the content's Secret or driver is only a warning here. A restore logs in with the Secret of the new
@@ -114,30 +114,30 @@ func (q *inquiry) unfinishedSnapshot(f *Finding, snapshot *unstructured.Unstruct
 	} else if class := stringField(snapshot, "spec.volumeSnapshotClassName"); class != "" {
 		_, read, _ := q.getSnapshotObject("VolumeSnapshotClass", "", class)
 		if read.absent {
-			read.replaceRemedy("create the class, which the cluster chart does with cephBlockPoolsVolumeSnapshotClass.enabled or " +
-				"cephFileSystemVolumeSnapshotClass.enabled, or take a new snapshot with a class that exists: kubectl get volumesnapshotclasses")
+			read.replaceRemedy(advice.Do("create the class, which the cluster chart does with cephBlockPoolsVolumeSnapshotClass.enabled or " +
+				"cephFileSystemVolumeSnapshotClass.enabled, or take a new snapshot with a class that exists").Command("kubectl get volumesnapshotclasses"))
 		}
 		f.needs(read)
 	}
 
 	if deleted {
-		var remedy advice.Text = "let the PVCs that are restored from it finish; if there are none, " + startSnapshotController
+		remedy := advice.Do("let the PVCs that are restored from it finish; if there are none, " + startSnapshotController)
 		if contentName != "" {
-			remedy = "if it was deleted by mistake, first set deletionPolicy of VolumeSnapshotContent " + advice.Name(contentName) + " to Retain; otherwise " + remedy
+			remedy = advice.Do("if it was deleted by mistake, first set deletionPolicy of VolumeSnapshotContent %s to Retain", contentName).Otherwise(remedy)
 		}
 		f.setFromMessage(Problem, "deleted, and held by "+kit.Few(snapshot.GetFinalizers()), message, v, remedy)
 		return
 	}
 
-	var fallback advice.Text = "take a new snapshot with a class like that of docs/guides/block-storage.md#take-and-restore-a-snapshot"
+	fallback := advice.Do("take a new snapshot with a class like that of the guide").Guide("guides/block-storage.md#take-and-restore-a-snapshot")
 	switch {
 	case message != "":
 		// An error was reported. If that is not a known one, the general remedy above applies.
 	case q.Now().Sub(snapshot.GetCreationTimestamp().Time) < usualDelay:
-		fallback = "wait a few seconds while it is taken"
+		fallback = advice.Do("wait a few seconds while it is taken")
 	case contentName == "":
 		message = "the snapshot controller has not begun to work on it"
-		fallback = startSnapshotController
+		fallback = advice.Do(startSnapshotController)
 	case v.Driver != "":
 		fallback = diagnose.ControllerHangsRemedy
 	}
@@ -155,7 +155,7 @@ func (q *inquiry) snapshotContent(f *Finding, content *unstructured.Unstructured
 
 	if source.Driver != "" && driver != source.Driver {
 		f.is(Problem, "its VolumeSnapshotClass %s has the driver %s, but the volume has %s", className, driver, source.Driver).
-			suggest("take a new snapshot with a class whose driver is %s", source.Driver)
+			suggest(advice.Do("take a new snapshot with a class whose driver is %s", source.Driver))
 		return source
 	}
 
@@ -169,13 +169,12 @@ func (q *inquiry) snapshotContent(f *Finding, content *unstructured.Unstructured
 
 	if d := q.driverNamed(v.Driver); d != nil && d.Spec.SnapshotPolicy == csiv1.NoneSnapshotPolicy {
 		f.needs(newFinding(kit.Name(d)).is(Problem, "takes no snapshots, because its snapshotPolicy is none").
-			suggest(`change that, also in the chart's values: `+
-				`kubectl -n %s patch drivers.csi.ceph.io %s --type=merge -p '{"spec":{"snapshotPolicy":"%s"}}' `+names.FieldManagerFlag,
-				d.Namespace, d.Name, csiv1.VolumeSnapshotPolicy))
+			suggest(advice.Do("change that, also in the chart's values").Kubectl(d.Namespace,
+				`patch drivers.csi.ceph.io %s --type=merge -p '{"spec":{"snapshotPolicy":"%s"}}' `+names.FieldManagerFlag, d.Name, csiv1.VolumeSnapshotPolicy)))
 	}
 
-	rename := advice.Format("correct VolumeSnapshotClass %s for future snapshots, and %s",
-		className, v.annotateWithSecret("volumesnapshotcontent "+advice.Name(content.GetName()), annotation))
+	rename := advice.Do("correct VolumeSnapshotClass %s for future snapshots", className).
+		And(v.annotateWithSecret("volumesnapshotcontent "+advice.Name(content.GetName()), annotation))
 	f.needs(q.driver(v)).needs(q.logins(v, []login{{step: "snapshotter", ref: ref, required: true, renameAdvice: rename}})...)
 	return v
 }

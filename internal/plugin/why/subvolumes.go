@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
@@ -17,7 +18,7 @@ import (
 func (q *inquiry) subvolume(v volume, pv *corev1.PersistentVolume) (findings []*Finding) {
 	group, name, found := subvolumeOf(v.parameters)
 	isFileVolume := v.kind == csiv1.CephFSDriver || v.kind == csiv1.NFSDriver
-	if !found || !isFileVolume || v.cluster == "" || awaitsDeletion(pv) {
+	if !found || !isFileVolume || v.Cluster == "" || awaitsDeletion(pv) {
 		return nil
 	}
 
@@ -36,9 +37,9 @@ func (q *inquiry) subvolume(v volume, pv *corev1.PersistentVolume) (findings []*
 		return findings
 	}
 	if owner != nil && !v.growing {
-		findings = append(findings, q.subvolumeQuota(v.cluster, group, name, owner))
+		findings = append(findings, q.subvolumeQuota(v.Cluster, group, name, owner))
 	}
-	return append(findings, q.groupQuota(v.cluster, group))
+	return append(findings, q.groupQuota(v.Cluster, group))
 }
 
 // subvolumeOf returns the subvolume that holds the directory in a volume's attributes, which is in /volumes/GROUP/SUBVOLUME.
@@ -74,5 +75,5 @@ func sharedFiles(owner, static *corev1.PersistentVolume) *Finding {
 	}
 	return newFinding("PVC "+volumes.Claim(owner)).
 		is(Warning, "owns the files of %s, and deleting it deletes them for both", cmp.Or(volumes.Claim(static), static.Name)).
-		suggest(`to keep the files in that case: kubectl patch pv %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, owner.Name)
+		suggest(advice.Do("to keep the files in that case").Command(`kubectl patch pv %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, owner.Name))
 }

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
@@ -175,15 +176,15 @@ func shortfall(cl *cephv1.CephCluster, loss survival.Loss) *Finding {
 		kind = path.Base(label)
 	}
 
-	guide := runnableIn("docs/reference/single-faults.md#warnings", cl.Namespace)
+	const guide = "reference/single-faults.md#warnings"
 	switch loss.Type {
 	case names.Mon:
-		return f.suggest("move a mon to a %s with fewer mons, which needs a free node: kubectl castellan -n %s mons move %s", kind, cl.Namespace, loss.Member)
+		return f.suggest(advice.Do("move a mon to a %s with fewer mons, which needs a free node", kind).Plugin(cl.Namespace, "mons move %s", loss.Member))
 	case names.OSD:
-		return f.suggest("several of the pool's failure domains are in one %s, so move OSDs or choose a wider failureDomain: %s", kind, guide)
+		return f.suggest(advice.Do("several of the pool's failure domains are in one %s, so move OSDs or choose a wider failureDomain", kind).Guide(guide))
 	}
 	row := loss.Type.Row()
-	return f.suggest("spread the pods by the label %s, with %s.placement of the %s: %s", label, row.Spec, row.OwnerKind, guide)
+	return f.suggest(advice.Do("spread the pods by the label %s, with %s.placement of the %s", label, row.Spec, row.OwnerKind).Guide(guide))
 }
 
 // hasAnswered reports whether the operator has ever reached a cluster's Ceph.

@@ -30,8 +30,6 @@ type volume struct {
 	kind csiv1.DriverType
 	// parameters are those of the class, or the attributes of the PersistentVolume.
 	parameters map[string]string
-	// cluster is the namespace of its CephCluster, or "" if none was found.
-	cluster string
 	// growing means that its PVC asks for more than it has.
 	growing bool
 }
@@ -57,11 +55,11 @@ func (q *inquiry) newVolume(driver string, parameters map[string]string, secretN
 		v.DriverNamespace = d.Namespace
 	}
 	for _, namespace := range []string{parameters["clusterID"], secretNamespace} {
-		if v.cluster == "" && namespace != "" && q.cephCluster(namespace) != nil {
-			v.cluster = namespace
+		if v.Cluster == "" && namespace != "" && q.cephCluster(namespace) != nil {
+			v.Cluster = namespace
 		}
 	}
-	v.External = q.isExternal(v.cluster)
+	v.External = q.isExternal(v.Cluster)
 	return v
 }
 
@@ -153,17 +151,18 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 	switch released := pv.Status.Phase == corev1.VolumeReleased; {
 	case awaitsDeletion(pv):
 		f.setFromMessage(Problem, "released, and its data is yet to be deleted", plugin.LastWarning(q.events(f, pv)), v,
-			"wait a minute; if it stays, restart its provisioner")
-		f.replaceRemedy(v.expandRemedy(keepData) + f.remedy())
+			advice.Do("wait a minute; if it stays, restart its provisioner"))
+		f.replaceRemedy(v.Fill(keepData).Otherwise(f.Steps))
 	case released && pv.Labels[names.RetentionLabel] != "":
 		return f.is(Warning, "its PVC %s/%s was deleted, and the volume is kept for %s", owner.Namespace, owner.Name, pv.Labels[names.RetentionLabel]).
-			suggest("to bring the PVC back: kubectl castellan -n %s volume undelete %s", owner.Namespace, owner.Name)
+			suggest(advice.Do("to bring the PVC back").Plugin(owner.Namespace, "volume undelete %s", owner.Name))
 	case released:
 		return f.is(Warning, "its PVC %s/%s was deleted, and no other can be bound to it yet", owner.Namespace, owner.Name).
-			suggest(`to let a new PVC of that name have its data: kubectl patch pv %s -p '{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}'`, name)
+			suggest(advice.Do("to let a new PVC of that name have its data").
+				Command(`kubectl patch pv %s -p '{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}'`, name))
 	case pv.DeletionTimestamp != nil:
 		f.is(Problem, "deleted, so it cannot be attached again, and goes with its PVC").
-			suggest(v.expandRemedy("to keep it, replace the object with an unchanged copy as in " + diagnose.ChangeVolume))
+			suggest(advice.Do("to keep it, replace the object with an unchanged copy").Guide(diagnose.ChangeVolume))
 	default:
 		f.is(OK, "%s", pv.Status.Phase)
 	}
@@ -172,11 +171,11 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 		return f.is(f.State, "%s; not a Ceph volume, so its storage was not checked", f.Message)
 	}
 
-	if v.cluster != "" {
+	if v.Cluster != "" {
 		f.needs(q.attachments(v, pv)...)
 	}
 	if v.parameters["clusterID"] == "" {
-		return f.is(Problem, "has no attribute clusterID").suggest(v.expandRemedy("set it to the namespace of the CephCluster {where}"))
+		return f.is(Problem, "has no attribute clusterID").suggest(v.Fill(advice.Do("set it to the namespace of the CephCluster {where}")))
 	}
 	return f.needs(q.driver(v), q.profile(v)).needs(q.logins(v, volumeLogins(v, pv))...).needs(q.storage(v)...).needs(q.subvolume(v, pv)...)
 }
@@ -186,7 +185,7 @@ func (q *inquiry) class(name string) *Finding {
 	return q.memoized("class "+name, func() *Finding {
 		sc, f := q.storageClass(name)
 		if f.absent {
-			f.replaceRemedy("create the StorageClass, or recreate the claim with one that exists: kubectl get storageclasses")
+			f.replaceRemedy(advice.Do("create the StorageClass, or recreate the claim with one that exists").Command("kubectl get storageclasses"))
 		}
 		if sc == nil {
 			return f
@@ -196,7 +195,7 @@ func (q *inquiry) class(name string) *Finding {
 		v := q.volumeOfClass(sc)
 		switch prefix, buckets := strings.CutSuffix(sc.Provisioner, names.BucketProvisioner); {
 		case buckets && sc.Parameters["objectStoreName"] == "":
-			return f.is(Problem, "has no parameter objectStoreName").suggest("recreate it with that parameter")
+			return f.is(Problem, "has no parameter objectStoreName").suggest(advice.Do("recreate it with that parameter"))
 		case buckets:
 			namespace := cmp.Or(sc.Parameters["objectStoreNamespace"], strings.TrimSuffix(prefix, "."), q.clusterNamespaceFor(q.target.Namespace))
 			return f.needs(q.resource("CephObjectStore", namespace, sc.Parameters["objectStoreName"]))
@@ -206,7 +205,7 @@ func (q *inquiry) class(name string) *Finding {
 
 		f.needs(q.driver(v))
 		for _, bad := range diagnose.Parameters(v.kind, sc.Parameters) {
-			f.needs(v.newParameterFinding(bad.Name).is(Problem, "%s", bad.Problem).suggest(v.expandRemedy(trustedRemedy(bad.Remedy))))
+			f.needs(v.newParameterFinding(bad.Name).is(Problem, "%s", bad.Problem).suggest(v.Fill(bad.Remedy)))
 		}
 		if v.kind == "" || sc.Parameters["clusterID"] == "" {
 			return f // the other checks need both
@@ -227,28 +226,28 @@ func (f *Finding) suggestIfAbsent(v volume, parameter string, create advice.Text
 	case !f.absent:
 		return f
 	case v.PV != "":
-		f.replaceRemedy(v.expandRemedy("if it was deleted, %s again, and restore a backup if its data went with it; "+
-			"for a volume that was written by hand, correct %s as in "+diagnose.ChangeVolume, create, parameter))
+		f.replaceRemedy(advice.Do("if it was deleted, %s again, and restore a backup if its data went with it", create).
+			Then("for a volume that was written by hand, correct %s", parameter).Guide(diagnose.ChangeVolume))
 	default:
-		f.replaceRemedy(v.expandRemedy("%s, or correct %s {where}", create, parameter))
+		f.replaceRemedy(v.Fill(advice.Do("%s, or correct %s {where}", create, parameter)))
 	}
 	return f
 }
 
 // storage explains the filesystem, the NFS server and the pools of a volume.
 func (q *inquiry) storage(v volume) (findings []*Finding) {
-	if v.cluster == "" {
+	if v.Cluster == "" {
 		return []*Finding{newFinding("Ceph").is(Unknown, "found no CephCluster for clusterID %s", v.parameters["clusterID"])}
 	}
 
 	if name := v.parameters["fsName"]; name != "" {
-		findings = append(findings, q.filesystem(v.cluster, name).suggestIfAbsent(v, "fsName", v.toCreate("apply the CephFilesystem")), q.mgrProblem(v.cluster))
-		for _, other := range q.offlineFilesystems(v.cluster, name) {
+		findings = append(findings, q.filesystem(v.Cluster, name).suggestIfAbsent(v, "fsName", v.toCreate("apply the CephFilesystem")), q.mgrProblem(v.Cluster))
+		for _, other := range q.offlineFilesystems(v.Cluster, name) {
 			findings = append(findings, other.problemAsWarning()) // mounted volumes keep working
 		}
 	}
 	if name := v.parameters["nfsCluster"]; name != "" {
-		server := q.resource("CephNFS", v.cluster, name)
+		server := q.resource("CephNFS", v.Cluster, name)
 		if server.absent && v.External {
 			server = newFinding("NFS cluster "+name).is(Unknown, "has no CephNFS, and the provider's NFS servers were not checked")
 		}
@@ -307,14 +306,14 @@ func (q *inquiry) nfsService(v volume) *Finding {
 	// The node plugin resolves a short name in its own namespace.
 	f, _ := q.get("Service", cmp.Or(namespace, v.DriverNamespace), name, &corev1.Service{})
 	if f.absent {
-		f.replaceRemedy(v.expandRemedy("set server to rook-ceph-nfs-%s-a.%s.svc {where}", v.parameters["nfsCluster"], v.cluster))
+		f.replaceRemedy(v.Fill(advice.Do("set server to rook-ceph-nfs-%s-a.%s.svc {where}", v.parameters["nfsCluster"], v.Cluster)))
 	}
 	return f
 }
 
 // volumePool explains the pool in a parameter, and whether the driver can use it for that.
 func (q *inquiry) volumePool(v volume, parameter, name string) *Finding {
-	inCeph := q.ceph(v.cluster)
+	inCeph := q.ceph(v.Cluster)
 	i := slices.IndexFunc(inCeph.osdMap.Pools, func(p osd.Pool) bool { return p.Name == name })
 	const erasureCoded = 3 // Ceph's number for this type of pool
 	isErasureCoded := i >= 0 && inCeph.osdMap.Pools[i].Type == erasureCoded
@@ -325,21 +324,21 @@ func (q *inquiry) volumePool(v volume, parameter, name string) *Finding {
 		// The other cases are about the parameters of a class, and this volume exists already.
 	case !v.isBlockDriver() && v.parameters["fsName"] != "" && len(dataPools) > 0 && !slices.Contains(dataPools, name):
 		return wrong.is(Problem, "names %s, which is not a data pool of filesystem %s", name, v.parameters["fsName"]).
-			suggest(v.expandRemedy("set it to %s {where}", advice.List(dataPools, " or ")))
+			suggest(v.Fill(advice.Do("set it to %s {where}", advice.List(dataPools, " or "))))
 	case v.isBlockDriver() && isErasureCoded && parameter != "dataPool":
 		return wrong.is(Problem, "names the erasure-coded pool %s, which cannot hold the metadata of images", name).
-			suggest(v.expandRemedy("name a replicated pool there, and %s in dataPool, {where}", name))
+			suggest(v.Fill(advice.Do("name a replicated pool there, and %s in dataPool, {where}", name)))
 	case isErasureCoded && !strings.Contains(inCeph.osdMap.Pools[i].FlagsNames, "ec_overwrites"):
 		wrong.providerOwned = v.External
 		return wrong.is(Problem, "names the erasure-coded pool %s, which does not allow overwrites", name).
-			suggest("allow them: kubectl castellan -n %s ceph osd pool set %s allow_ec_overwrites true", v.cluster, name)
+			suggest(advice.Do("allow them").Plugin(v.Cluster, "ceph osd pool set %s allow_ec_overwrites true", name))
 	}
 
-	create := advice.Format("apply a CephBlockPool of that name in namespace %s", v.cluster)
+	create := advice.Format("apply a CephBlockPool of that name in namespace %s", v.Cluster)
 	if !v.isBlockDriver() {
 		create = "list the pool in spec.dataPools of the CephFilesystem"
 	}
-	return q.pool(v.cluster, name).suggestIfAbsent(v, parameter, v.toCreate(create))
+	return q.pool(v.Cluster, name).suggestIfAbsent(v, parameter, v.toCreate(create))
 }
 
 // profile explains the configuration that a driver has for a clusterID. It returns nil if the driver is unknown.
@@ -360,8 +359,8 @@ func (q *inquiry) profile(v volume) *Finding {
 		return config.is(OK, "has clusterID %s", id)
 	}
 	f.suggestIfAbsent(v, "clusterID", "apply the CephCluster, CephBlockPoolRadosNamespace or CephFilesystemSubVolumeGroup that has this clusterID")
-	f.replaceRemedy("%s; to list the clusterIDs: kubectl -n %s get clientprofiles", f.remedy(), v.DriverNamespace)
-	return f.needs(q.setupOfCSI(v.cluster))
+	f.replaceRemedy(f.Steps.Then("to list the clusterIDs").Kubectl(v.DriverNamespace, "get clientprofiles"))
+	return f.needs(q.setupOfCSI(v.Cluster))
 }
 
 // driverList holds the Drivers of all namespaces. readFailure collects the failed reads.
@@ -403,11 +402,11 @@ func (q *inquiry) driver(v volume) *Finding {
 		for _, d := range q.drivers().Items {
 			names = append(names, d.Name)
 		}
-		var remedy advice.Text = "install a driver of this name as in docs/guides/csi-drivers.md"
+		remedy := advice.Do("install a driver of this name").Guide("guides/csi-drivers.md")
 		if v.PV == "" {
-			remedy += ", or correct the provisioner {where}"
+			remedy = remedy.Then("or correct the provisioner {where}")
 		}
-		return f.is(Problem, "is not installed; installed are: %s", cmp.Or(kit.Few(names), "none")).suggest(v.expandRemedy(remedy))
+		return f.is(Problem, "is not installed; installed are: %s", cmp.Or(kit.Few(names), "none")).suggest(v.Fill(remedy))
 	}
 
 	controller := q.deployment(driver.Namespace, driver.Name+"-ctrlplugin")
@@ -431,8 +430,8 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 	if len(pods.Items) == 0 {
 		f.absent = true
 		return f.is(Problem, "has no node plugin on %s", cmp.Or(node, "any node")).
-			suggest("let its tolerations and affinity include %s: set them in operatorConfig.driverSpecDefaults.nodePlugin of the chart ceph-csi-drivers, "+
-				"or without that chart in spec.nodePlugin of Driver %s/%s", advice.NameOr(node, "the applications' nodes"), driver.Namespace, driver.Name)
+			suggest(advice.Do("let its tolerations and affinity include %s: set them in operatorConfig.driverSpecDefaults.nodePlugin of the chart ceph-csi-drivers, "+
+				"or without that chart in spec.nodePlugin of Driver %s/%s", advice.NameOr(node, "the applications' nodes"), driver.Namespace, driver.Name))
 	}
 
 	// A node plugin that has registered with the wrong kubelet directory is ready all the same.
@@ -447,7 +446,7 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 			return q.pod(p)
 		}
 		return newFinding(podTitle(p)).is(Problem, "runs, but has not registered the driver with the kubelet").
-			suggest(trustedRemedy(diagnose.Volume{Driver: driver.Name}.Expand(diagnose.RegisterRemedy)))
+			suggest(diagnose.Volume{Driver: driver.Name}.Fill(diagnose.RegisterRemedy))
 	})...)
 
 	// The volume can still be mounted on the other nodes.

@@ -25,6 +25,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -217,7 +218,7 @@ func (q *inquiry) get(kind, namespace, name string, into client.Object) (f *Find
 	// unknown.
 	f.absent = apierrors.IsNotFound(err) || meta.IsNoMatchError(err)
 	if f.absent {
-		f.is(Problem, "does not exist").suggest("create the %s, or correct its name in the object above that refers to it", kind)
+		f.is(Problem, "does not exist").suggest(advice.Do("create the %s, or correct its name in the object above that refers to it", kind))
 	} else if err != nil {
 		f.is(Unknown, "%v", err)
 	}

@@ -47,24 +47,29 @@ func (q *inquiry) node(name string, scheduling bool) *Finding {
 	var n corev1.Node
 	f, found := q.get("Node", "", name, &n)
 	if f.absent {
-		f.replaceRemedy("add it again; if it is gone for good: kubectl castellan node remove %s", name)
+		f.replaceRemedy(addOrRemoveNode(q.clusterNamespaceFor(q.target.Namespace), name))
 	}
 	if !found {
 		return f
 	}
 
 	if !kube.NodeReady(&n) {
-		return f.is(Problem, "not ready").suggest("start the machine; if it runs, restart its kubelet, and check that it reaches the API server")
+		return f.is(Problem, "not ready").suggest(advice.Do("start the machine; if it runs, restart its kubelet, and check that it reaches the API server"))
 	}
 	if pressure := plugin.NodePressure(&n); pressure != "" {
-		return f.is(Problem, "has %s", pressure).suggest(pressureRemedy(pressure))
+		return f.is(Problem, "has %s", pressure).suggest(advice.Do(pressureRemedy(pressure)))
 	}
 	if scheduling && n.Spec.Unschedulable {
 		f.cordoned = true
-		return f.is(Problem, "cordoned").suggest("when its maintenance is over: kubectl uncordon %s", name)
+		return f.is(Problem, "cordoned").suggest(advice.Do("when its maintenance is over").Command("kubectl uncordon %s", name))
 	}
 
 	return f.is(OK, "ready")
+}
+
+// addOrRemoveNode is the remedy for a node that does not exist. namespace is that of the cluster.
+func addOrRemoveNode(namespace, node string) advice.Remedy {
+	return advice.Do("add it again").Then("if it is gone for good").Plugin(namespace, "node remove %s", node)
 }
 
 func pressureRemedy(conditions string) advice.Text {
@@ -109,7 +114,7 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 					use = q.budgetUse(pod.Namespace)
 				}
 				f.needs(newFinding("PodDisruptionBudget "+pdb.Name).is(Problem, "blocks the eviction of pod %s%s", pod.Name, use).
-					suggest("wait until Ceph has recovered from the previous disruption").needs(q.cluster(pod.Namespace)))
+					suggest(advice.Do("wait until Ceph has recovered from the previous disruption")).needs(q.cluster(pod.Namespace)))
 			}
 		}
 	}
@@ -185,8 +190,8 @@ func (q *inquiry) runningDaemons(pods []corev1.Pod) []*Finding {
 
 // budgetUse returns who holds a cluster's disruption budget and who waits for it, after a colon, or "".
 func (q *inquiry) budgetUse(namespace string) string {
-	if cl := q.cephCluster(namespace); cl != nil && cl.Status.Components[names.ComponentDisruption].Unfinished() {
-		return ": " + cl.Status.Components[names.ComponentDisruption].Text()
+	if report := findReport(q.cephCluster(namespace), names.ComponentDisruption); report != nil {
+		return ": " + report.Statement()
 	}
 	return ""
 }
@@ -243,11 +248,11 @@ func (q *inquiry) kernelLacksKeyType(f *Finding, pod *corev1.Pod) *Finding {
 	v := q.volumeOfPod(pod, failure)
 	hasKernelClient := v.kind == csiv1.RBDDriver || v.kind == csiv1.CephFSDriver
 	usesKernel := hasKernelClient && v.parameters["mounter"] != "fuse" && v.parameters["mounter"] != "rbd-nbd"
-	if !strings.Contains(failure, "rpc error") || !usesKernel || v.cluster == "" {
+	if !strings.Contains(failure, "rpc error") || !usesKernel || v.Cluster == "" {
 		return nil
 	}
 
-	cl := q.cephCluster(v.cluster)
+	cl := q.cephCluster(v.Cluster)
 	if cl == nil || cl.Status.Cephx == nil || cl.Status.Cephx.CSI == nil || cl.Status.Cephx.CSI.KeyType != cephv1.CephxKeyTypeAES256K {
 		return nil
 	}
@@ -259,7 +264,7 @@ func (q *inquiry) kernelLacksKeyType(f *Finding, pod *corev1.Pod) *Finding {
 		return nil
 	}
 	return newFinding("kernel of node "+node.Name).is(Problem, "Linux %s cannot read the drivers' keys, which are of the type aes256k", kernel).
-		suggest("set spec.security.cephx.csi.keyType of the CephCluster to aes, or upgrade the node to Linux 7.0")
+		suggest(advice.Do("set spec.security.cephx.csi.keyType of the CephCluster to aes, or upgrade the node to Linux 7.0"))
 }
 
 // readyPod adds what is wrong with a pod although it is ready.
@@ -271,7 +276,7 @@ func (q *inquiry) readyPod(f *Finding, pod *corev1.Pod) {
 
 	i := slices.IndexFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady })
 	if message := q.currentWarning(f, pod, pod.Status.Conditions[i].LastTransitionTime.Time); message != "" {
-		f.setFromMessage(Warning, "Running, with a current warning", message, q.volumeOfPod(pod, message), "if the application has errors, replace the pod")
+		f.setFromMessage(Warning, "Running, with a current warning", message, q.volumeOfPod(pod, message), advice.Do("if the application has errors, replace the pod"))
 	}
 }
 
@@ -311,21 +316,21 @@ func (q *inquiry) startingPod(f *Finding, pod *corev1.Pod) {
 	message := plugin.LastWarning(events)
 	v := q.volumeOfPod(pod, message)
 
-	var fallback advice.Text
+	var fallback advice.Remedy
 	switch {
 	case message == "" && q.Now().Sub(pod.CreationTimestamp.Time) < time.Minute:
-		fallback = "wait a minute while it starts"
+		fallback = advice.Do("wait a minute while it starts")
 	case diagnose.Started(pod):
-		// There is no fallback, so that podProblem suggests reading its log.
+	// There is no fallback, so that podProblem suggests reading its log.
 	case pod.Spec.NodeName == "":
-		fallback = "start the scheduler that the pod names, or remove its schedulingGates"
+		fallback = advice.Do("start the scheduler that the pod names, or remove its schedulingGates")
 	case message == "":
-		fallback = "a large image or a mount that hangs is reported only after minutes; if nothing is, restart the kubelet of node {node}"
+		fallback = advice.Do("a large image or a mount that hangs is reported only after minutes; if nothing is, restart the kubelet of node {node}")
 	case v.Driver != "":
-		fallback = "try another node, by cordoning {node} and deleting the pod; the driver's log has details: " +
-			"kubectl -n {driver namespace} logs -l app={driver}-nodeplugin --all-containers --prefix --tail=50"
+		fallback = advice.Do("try another node, by cordoning {node} and deleting the pod").Then("the driver's log has details").
+			Command("kubectl -n {driver namespace} logs -l app={driver}-nodeplugin --all-containers --prefix --tail=50")
 	default:
-		fallback = "try another node, by cordoning {node} and deleting the pod"
+		fallback = advice.Do("try another node, by cordoning {node} and deleting the pod")
 	}
 	f.setFromMessage(Problem, "created "+q.ago(pod.CreationTimestamp.Time)+" and not ready", cmp.Or(message, "no failure is reported"), v, fallback)
 }
@@ -335,13 +340,13 @@ func (q *inquiry) terminatingPod(f *Finding, pod *corev1.Pod) {
 	f.is(Problem, "terminating")
 	switch {
 	case q.Now().Sub(pod.DeletionTimestamp.Time) < usualDelay:
-		f.suggest("wait for the end of its grace period")
+		f.suggest(advice.Do("wait for the end of its grace period"))
 	case len(pod.Finalizers) > 0:
-		f.is(Problem, "terminating, held by %s", kit.Few(pod.Finalizers)).suggest("start the program that has set that finalizer")
+		f.is(Problem, "terminating, held by %s", kit.Few(pod.Finalizers)).suggest(advice.Do("start the program that has set that finalizer"))
 	default:
 		f.is(Problem, "terminating, but node %s does not stop it or does not unmount its volumes", pod.Spec.NodeName).
-			suggest("let the node reach Ceph, so that it can write what is left; otherwise reboot it; " +
-				"do not delete the pod with --force, because it may still write")
+			suggest(advice.Do("let the node reach Ceph, so that it can write what is left; otherwise reboot it; " +
+				"do not delete the pod with --force, because it may still write"))
 	}
 }
 
@@ -356,14 +361,14 @@ func (q *inquiry) podProblem(f *Finding, pod *corev1.Pod) {
 		q.explainListener(f, pod)
 	case pod.Spec.NodeName == "": // the scheduler's message may be about a volume
 		f.setFromMessage(Problem, "is unschedulable", strings.TrimPrefix(diagnosis.Problem, "is unschedulable: "),
-			q.volumeOfPod(pod, ""), trustedRemedy(diagnosis.Remedy))
+			q.volumeOfPod(pod, ""), diagnosis.Remedy)
 	default:
-		f.is(Problem, "%s", diagnosis.Problem).suggestHint(pod.Namespace, diagnosis.Remedy)
+		f.is(Problem, "%s", diagnosis.Problem).suggest(diagnosis.Remedy)
 	}
 
-	// A finding keeps its first remedy, so this one applies only if the cases above had noPod.
+	// A finding keeps its first remedy, so this one applies only if the cases above had none.
 	if diagnose.Started(pod) {
-		f.suggest("read its log: kubectl -n %s logs %s --all-containers --ignore-errors", pod.Namespace, pod.Name)
+		f.suggest(advice.Do("read its log").Kubectl(pod.Namespace, "logs %s --all-containers --ignore-errors", pod.Name))
 	}
 
 	if diagnosis.Crashed != "" {
@@ -386,10 +391,10 @@ func (q *inquiry) podProblem(f *Finding, pod *corev1.Pod) {
 	case host == "" || !q.list(f, &nodes, client.MatchingLabels{corev1.LabelHostname: host}):
 		return
 	case len(nodes.Items) == 0 && pod.Labels[names.ClusterLabel] == "":
-		f.needs(newFinding("Node "+host).is(Problem, "does not exist").suggest("add it again, or change the nodeSelector in the pod's template"))
+		f.needs(newFinding("Node "+host).is(Problem, "does not exist").suggest(advice.Do("add it again, or change the nodeSelector in the pod's template")))
 	case len(nodes.Items) == 0:
 		f.needs(newFinding("Node "+host).is(Problem, "does not exist").
-			suggest("add it again; if it is gone for good: kubectl castellan node remove %s", host))
+			suggest(addOrRemoveNode(pod.Namespace, host)))
 	default:
 		f.needs(cmp.Or(q.node(nodes.Items[0].Name, reportCordon).nilIfOK(), untoleratedTaint(&nodes.Items[0], pod)))
 	}
@@ -408,7 +413,7 @@ func untoleratedTaint(node *corev1.Node, pod *corev1.Pod) *Finding {
 			where = "spec.placement.all of the CephCluster"
 		}
 		return newFinding("Node "+node.Name).is(Problem, "has the taint %s, which the pod does not tolerate", taint.ToString()).
-			suggest("tolerate it in %s, or remove it: kubectl taint node %s %s:%s-", where, node.Name, taint.Key, taint.Effect)
+			suggest(advice.Do("tolerate it in %s, or remove it", where).Command("kubectl taint node %s %s:%s-", node.Name, taint.Key, taint.Effect))
 	}
 	return nil
 }
@@ -433,7 +438,7 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 		case d.Status.ObservedGeneration < d.Generation && ready >= want && outdated <= 0:
 			// These counts are those of an earlier spec.
 			return f.is(Warning, "%d of %d pods ready, but Kubernetes has not acted on its latest spec", ready, want).
-				suggest("wait a few seconds; if this lasts, start Kubernetes' controller manager")
+				suggest(advice.Do("wait a few seconds; if this lasts, start Kubernetes' controller manager"))
 		case ready >= want && outdated <= 0:
 			return f.is(OK, "%d of %d pods ready", ready, want)
 		}
@@ -442,17 +447,17 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 		if ready >= want {
 			f.is(Problem, "its rollout has not finished, and %d pods have the old template", outdated)
 		}
-		if denied := diagnose.Deployment(&d, nil); denied != "" {
-			f.setFromOperator(Problem, namespace, denied)
+		if denied := diagnose.Deployment(&d, nil); denied != nil {
+			f.is(Problem, "%s", denied.Message).suggest(denied.Remedy)
 		} else if d.Spec.Paused {
-			f.suggest("its rollout is paused: kubectl -n %s rollout resume deployment %s", namespace, name)
+			f.suggest(advice.Do("its rollout is paused").Kubectl(namespace, "rollout resume deployment %s", name))
 		} else {
 			// Explain the newest of the troubled pods, as many as are missing.
 			list := q.podsOf(f, d.Namespace, d.Spec.Selector)
 			list = slices.DeleteFunc(list, func(p *corev1.Pod) bool { return !plugin.PodTroubled(p) && p.DeletionTimestamp == nil })
 			slices.SortFunc(list, func(a, b *corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
 			list = list[:min(len(list), max(int(want-ready), 1))] // a pod that is terminating may have been replaced
-			f.suggest("wait a few seconds for its new pods; if none appears, start Kubernetes' controller manager").needs(explainFew(list, q.pod)...)
+			f.suggest(advice.Do("wait a few seconds for its new pods; if none appears, start Kubernetes' controller manager")).needs(explainFew(list, q.pod)...)
 		}
 
 		// A Deployment with a ready pod still serves.
@@ -509,7 +514,7 @@ func (q *inquiry) statefulSet(namespace, name string) *Finding {
 	if refusal == "" {
 		fallback = "wait a few seconds for its new pods; if none appears, start Kubernetes' controller manager"
 	}
-	return f.setFromMessage(Problem, summary, refusal, volume{Namespace: namespace}, fallback)
+	return f.setFromMessage(Problem, summary, refusal, volume{Namespace: namespace}, advice.Do(fallback))
 }
 
 // deploymentOf returns the Deployment of a pod, or nil if there is none or it is unreadable.
@@ -536,19 +541,19 @@ func (q *inquiry) scaledToZero(f *Finding, d *appsv1.Deployment) *Finding {
 	// failed, a repair may be under way too.
 	switch {
 	case found:
-		return f.is(Problem, "stopped for maintenance").suggest("when the work is done: kubectl castellan -n %s maintenance stop %s", d.Namespace, d.Name)
+		return f.is(Problem, "stopped for maintenance").suggest(advice.Do("when the work is done").Plugin(d.Namespace, "maintenance stop %s", d.Name))
 	case metav1.HasAnnotation(d.ObjectMeta, names.StoppedReplicasAnnotation) && downtime.Paused(q.cephCluster(d.Namespace)) != nil:
 		return f.is(Problem, "stopped with its cluster").needs(stoppedCluster(q.cephCluster(d.Namespace)))
 	case osdspec.Replacing(d.Annotations):
-		return f.is(Problem, "stopped for a replacement or removal").suggest("kubectl castellan -n %s osd replace status", d.Namespace)
+		return f.is(Problem, "stopped for a replacement or removal").suggest(advice.Do("see its progress").Plugin(d.Namespace, "osd replace status"))
 	case d.Annotations[names.MonRemovingAnnotation] != "":
 		return f.is(Problem, "stopped for a mon failover").
-			suggest("wait while the operator replaces the mon; for the progress: kubectl castellan -n %s status", d.Namespace)
+			suggest(advice.Do("wait while the operator replaces the mon; for the progress").Plugin(d.Namespace, "status"))
 	case kube.Skipped(d) || !maintenance.absent:
-		return f.is(Problem, "scaled to 0, possibly for a repair").suggest("finish the repair before you start it")
+		return f.is(Problem, "scaled to 0, possibly for a repair").suggest(advice.Do("finish the repair before you start it"))
 	}
 
-	return f.is(Problem, "scaled to 0").suggest("kubectl -n %s scale deployment %s --replicas=1", d.Namespace, d.Name)
+	return f.is(Problem, "scaled to 0").suggest(advice.Do("start it").Kubectl(d.Namespace, "scale deployment %s --replicas=1", d.Name))
 }
 
 // operator explains the operator of the cluster in namespace.
@@ -557,7 +562,7 @@ func (q *inquiry) operator(namespace string) *Finding {
 	noPod, hasNoPod := errors.AsType[*plugin.NoPodError](err)
 	switch f := newFinding("operator"); {
 	case hasNoPod && !q.deployment(noPod.Namespace, plugin.OperatorName).absent:
-		return f.is(Problem, "not running, so every status may be out of date").suggest(trustedRemedy(noPod.Hint)).
+		return f.is(Problem, "not running, so every status may be out of date").suggest(noPod.Remedy).
 			needs(q.deployment(noPod.Namespace, plugin.OperatorName))
 	case err != nil:
 		return f.is(Unknown, "%v", err)

@@ -78,7 +78,7 @@ func Collect(ctx context.Context, source Source, now time.Time) (*Archive, error
 		{"ConfigMap", cluster.Namespace, endpoints.ConfigMap},
 	} {
 		if c.objects[id] == nil {
-			return nil, fmt.Errorf("%s does not exist, and a backup without it is useless: see kubectl castellan -n %s status", id, cluster.Namespace)
+			return nil, fmt.Errorf("%s does not exist, and a backup without it is useless: see `kubectl castellan -n %s status`", id, cluster.Namespace)
 		}
 	}
 

@@ -1,7 +1,6 @@
 package maintenance
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -208,7 +207,9 @@ func StartPods(ctx context.Context, cluster recovery.Cluster, adjust AdjustPod, 
 		for _, daemon := range daemons {
 			state := daemon.Name
 			for _, pod := range pods[daemon.Name+copySuffix] {
-				state = cmp.Or(diagnose.Pod(&pod), state)
+				if problem := diagnose.Pod(&pod); problem != nil {
+					state = problem.String()
+				}
 				if pod.DeletionTimestamp != nil {
 					continue // it belongs to an earlier maintenance
 				}

@@ -131,8 +131,8 @@ func Start(ctx context.Context, env recovery.Env, name string, opt Options) (non
 	}
 
 	return cli.Outcome{Message: daemon.Name + " is in maintenance", Notes: []string{
-		fmt.Sprintf("Enter it with kubectl -n %s exec -it %s -- bash", target.Namespace, pods[daemon.Name].Name),
-		fmt.Sprintf("End it with kubectl castellan -n %s maintenance stop %s", target.Namespace, daemon.Name),
+		fmt.Sprintf("Enter it with `kubectl -n %s exec -it %s -- bash`", target.Namespace, pods[daemon.Name].Name),
+		fmt.Sprintf("End it with `kubectl castellan -n %s maintenance stop %s`", target.Namespace, daemon.Name),
 	}}, nil
 }
 

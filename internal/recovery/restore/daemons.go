@@ -387,7 +387,7 @@ func (r *run) checkStoreIsCurrent(ctx context.Context, repair *monrepair.Repair)
 // keepRedundancy edits the restored resources whose pools have gained redundancy since the backup. It must run before the operator
 // resumes, which would otherwise apply the old specs and drop replicas.
 func (r *run) keepRedundancy(ctx context.Context) error {
-	state, err := pools.ObserveLayout(ctx, r.ceph, &r.Object.Spec)
+	state, err := pools.ObserveLayout(ctx, r.ceph, r.Object)
 	if err != nil {
 		return fmt.Errorf("reading the pools: %w", err)
 	}

@@ -201,7 +201,7 @@ func (r *run) checkReplaceable(ctx context.Context) error {
 		return nil
 	}
 	return fmt.Errorf("cluster %s, which the CephCluster runs now, may hold new data in %s: copy what you need, or set their reclaim policy to Retain; "+
-		"then delete them with their claims, remove those named kept-... with kubectl castellan -n %s bucket purge --all, and run this again: "+
+		"then delete them with their claims, remove those named kept-... with `kubectl castellan -n %s bucket purge --all`, and run this again: "+
 		"see %s#a-second-cluster-has-started", r.replacedFSID, kit.Few(users), r.Namespace, disksGuide)
 }
 
@@ -233,7 +233,7 @@ func (r *run) readVersion(ctx context.Context, store *plan.Store) (version relea
 		case r.Step != "":
 			return "", errors.New("spec.cephVersion.image has changed during the restore: set the old image again, or run `restore cancel`")
 		}
-		return "the operator to detect the Ceph version of " + image + " (see kubectl castellan why cluster)", r.Client.Get(ctx, r.Key(r.Object.Name), r.Object)
+		return "the operator to detect the Ceph version of " + image + " (see `kubectl castellan why cluster`)", r.Client.Get(ctx, r.Key(r.Object.Name), r.Object)
 	})
 	if err != nil {
 		return version, err

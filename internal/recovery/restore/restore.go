@@ -207,7 +207,7 @@ func (r *run) finish(ctx context.Context) error {
 
 // outcome tells the user how far the restore has come. Each note is shown once.
 func (r *run) outcome(ctx context.Context) (cli.Outcome, error) {
-	done := cli.Done("The cluster is restored. Follow it with kubectl castellan -n %s status.", r.Namespace)
+	done := cli.Done("The cluster is restored. Follow it with `kubectl castellan -n %s status`.", r.Namespace)
 	done.Notes = slices.Concat([]string(r.record.Notes), describeRefusals(r.refused, "was not created"))
 
 	var undone []string

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -177,7 +178,8 @@ func (r *run) survey(ctx context.Context, pods map[string]*corev1.Pod, onPVC boo
 				pods[subject] = &live[i]
 			}
 			if pods[subject].Status.Phase != corev1.PodRunning {
-				left = append(left, subject+" ("+cmp.Or(diagnose.Pod(pods[subject]), "starting")+")")
+				state := cmp.Or(diagnose.Pod(pods[subject]), &cephv1.Problem{Message: "starting"})
+				left = append(left, subject+" ("+state.String()+")")
 			}
 		}
 		return recovery.Pending("pods to read the disks of", left), err

@@ -292,13 +292,13 @@ func (r *run) explainAttachments(attachments attach.Plan) {
 	}
 	if attachments.Has(attach.Reserve) {
 		r.record.Notes.Add("A PVC with other modes than its reserved volume, or a larger size, gets an empty volume instead. " +
-			"Once all claims are applied, check that kubectl castellan volume ls --deleted lists no volume as reserved.")
+			"Once all claims are applied, check that `kubectl castellan volume ls --deleted` lists no volume as reserved.")
 	}
 	if attachments.Has(attach.Undecided) {
 		command := "kubectl castellan -n " + r.Namespace + " restore"
-		r.record.Notes.Add("To give undecided data to a claim, which need not exist yet: %s --attach STORED_AS=NAMESPACE/CLAIM", command)
-		r.record.Notes.Add("To leave it in Ceph without a claim: %s --skip STORED_AS", command)
-		r.record.Notes.Add("If the column CLAIM is right wherever it has one name that no other row has: %s --attach-as-recorded", command)
+		r.record.Notes.Add("To give undecided data to a claim, which need not exist yet: `%s --attach STORED_AS=NAMESPACE/CLAIM`", command)
+		r.record.Notes.Add("To leave it in Ceph without a claim: `%s --skip STORED_AS`", command)
+		r.record.Notes.Add("If the column CLAIM is right wherever it has one name that no other row has: `%s --attach-as-recorded`", command)
 		r.record.Notes.Add("To look inside a volume first, see %s#look-inside-a-volume.", disksGuide)
 	}
 }

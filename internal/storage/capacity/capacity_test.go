@@ -64,7 +64,7 @@ func TestOSDWithoutStatisticsHasNoKnownSize(t *testing.T) {
 
 func TestDataWithNowhereToGoFillsNoOSD(t *testing.T) {
 	model := hostsOf(3, []int64{70}, []int64{70}, []int64{70})
-	if why, _ := model.FitsBelowNearfull([]int{0}); why != "" {
+	if why := messageOf(model.FitsBelowNearfull([]int{0})); why != "" {
 		t.Errorf("FitsBelowNearfull = %q, want no refusal, because three copies on two hosts do not move", why)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
@@ -31,35 +32,38 @@ func (c Model) takesData(o cephosd.OSD) bool { return bool(o.In) || c.countsAsRe
 // countsAsReturned reports whether an OSD is out for replacement, and the model comes from Eventual.
 func (c Model) countsAsReturned(id int) bool { return c.eventual && c.Returning[id] }
 
-// Fits returns why the leaving OSDs cannot be drained, and a remedy. Both are "" if it finds no obstacle. OSDs that are out
+// Fits returns why the leaving OSDs cannot be drained, or nil if it finds no obstacle. OSDs that are out
 // offer no capacity. A drain that fails for a reason which Fits misses only stalls, and the OSD keeps its data.
-func (c Model) Fits(leaving []int) (why, hint string) {
+func (c Model) Fits(leaving []int) *cephv1.Problem {
 	c = c.indexed()
 	for _, pool := range c.Map.Pools {
 		for _, spread := range c.spreads(pool) {
-			if why, hint := c.fitsFailureDomains(spread, leaving); why != "" {
-				return why, hint
+			if problem := c.fitsFailureDomains(spread, leaving); problem != nil {
+				return problem
 			}
 		}
 	}
 
-	if why, hint := c.fitsFreeSpace(leaving); why != "" {
-		return why, hint
+	if problem := c.fitsFreeSpace(leaving); problem != nil {
+		return problem
 	}
 
 	anyStillIn := slices.ContainsFunc(leaving, func(id int) bool { return !c.isOut(id) })
 	if !anyStillIn {
-		return "", "" // their data has moved already, or is moving
+		return nil // their data has moved already, or is moving
 	}
 	return c.FitsBelowNearfull(leaving)
 }
 
-const addSpace = "add OSDs, or delete data"
+// tooFull returns the problem of a drain for which the other OSDs lack space.
+func tooFull(format string, args ...any) *cephv1.Problem {
+	return &cephv1.Problem{Message: fmt.Sprintf(format, args...), Remedy: advice.Do("add OSDs, or delete data")}
+}
 
 // FitsBelowNearfull is the part of Fits that checks that the other OSDs stay below the nearfull ratio. It ignores pools that
 // lack a failure domain without the leaving OSDs, because their data does not move. The estimate is an average, which
 // single OSDs exceed; see Overfilled.
-func (c Model) FitsBelowNearfull(leaving []int) (why, hint string) {
+func (c Model) FitsBelowNearfull(leaving []int) *cephv1.Problem {
 	c = c.indexed()
 	leaves := func(id int) bool { return slices.Contains(leaving, id) }
 	usage := 0.0
@@ -74,9 +78,9 @@ func (c Model) FitsBelowNearfull(leaving []int) (why, hint string) {
 	}
 
 	if usage <= c.drainLimit() {
-		return "", ""
+		return nil
 	}
-	return fmt.Sprintf("the OSDs that take the data would be %.0f%% full, above the nearfull ratio of %.0f%%", 100*usage, 100*c.drainLimit()), addSpace
+	return tooFull("the OSDs that take the data would be %.0f%% full, above the nearfull ratio of %.0f%%", 100*usage, 100*c.drainLimit())
 }
 
 // Overfilled describes the first OSD that the drain of the leaving OSDs takes past the nearfull ratio, or returns "". Unlike
@@ -158,30 +162,33 @@ func (c Model) domainsWithout(spread spread, leaving []int) (toMove, remaining m
 
 // fitsFailureDomains checks that a spread still has a failure domain for each copy without the leaving OSDs. If it has no
 // domain to spare, it also checks that each domain has room for the data of its own leaving OSDs.
-func (c Model) fitsFailureDomains(spread spread, leaving []int) (why, hint string) {
+func (c Model) fitsFailureDomains(spread spread, leaving []int) *cephv1.Problem {
 	toMove, remaining := c.domainsWithout(spread, leaving)
 	if len(toMove) == 0 {
-		return "", "" // the pool does not use the leaving OSDs
+		return nil // the pool does not use the leaving OSDs
 	}
 
 	if len(remaining) < spread.copies {
 		if spread.movable {
-			return "", ""
+			return nil
 		}
-		why = fmt.Sprintf("pool %s keeps %d copies in different failure domains of type %s, and without it only %d are left",
-			spread.name, spread.copies, spread.domain, len(remaining))
+		problem := &cephv1.Problem{
+			Message: fmt.Sprintf("pool %s keeps %d copies in different failure domains of type %s, and without it only %d are left",
+				spread.name, spread.copies, spread.domain, len(remaining)),
+			Remedy: advice.Do("add a %s with OSDs, or another OSD to the same %[1]s", spread.domain),
+		}
 
 		// If the pool lacks a failure domain even with the leaving OSDs, another OSD in their domain would not help.
 		if all := len(sets.KeySet(remaining).Union(sets.KeySet(toMove))); all < spread.copies {
-			return why, fmt.Sprintf("the pool needs %d more: add a %s with OSDs, bring back one whose OSDs are out, or lower the size of a replicated pool",
+			problem.Remedy = advice.Do("the pool needs %d more: add a %s with OSDs, bring back one whose OSDs are out, or lower the size of a replicated pool",
 				spread.copies-len(remaining), spread.domain)
 		}
-		return why, fmt.Sprintf("add a %s with OSDs, or another OSD to the same %s", spread.domain, spread.domain)
+		return problem
 	}
 
 	// With a domain to spare, the data can go to other domains, and the other checks of Fits judge the room.
 	if len(remaining) > spread.copies || spread.domain == "osd" {
-		return "", ""
+		return nil
 	}
 
 	// With exactly as many failure domains as copies, data must stay within its domain.
@@ -189,16 +196,19 @@ func (c Model) fitsFailureDomains(spread spread, leaving []int) (why, hint strin
 	for _, domain := range slices.Sorted(maps.Keys(toMove)) {
 		kb := toMove[domain]
 		if free, ok := remaining[domain]; ok && free < kb {
-			why = fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the nearfull ratio", gib(kb), spread.domain, domain, gib(free))
-			return why, fmt.Sprintf("add an OSD to that %s, or another %s", spread.domain, spread.domain)
+			return &cephv1.Problem{
+				Message: fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the nearfull ratio",
+					gib(kb), spread.domain, domain, gib(free)),
+				Remedy: advice.Do("add an OSD to that %s, or another %[1]s", spread.domain),
+			}
 		}
 	}
-	return "", ""
+	return nil
 }
 
 // Shrink is Fits for OSDs that are removed for good. The forecast has the data that moves off the OSD id, and the usage
 // after all leaving OSDs are gone.
-func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast, why, hint string) {
+func (c Model) Shrink(id int, leaving []int) (cephv1.OSDRemovalForecast, *cephv1.Problem) {
 	c = c.indexed()
 	leaves := func(id int) bool { return slices.Contains(leaving, id) }
 
@@ -211,19 +221,18 @@ func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast
 			usage = max(usage, c.usageWithout(leaves, spread.copies, domainOf))
 		}
 	}
-	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.toMoveKiB(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
+	forecast := cephv1.OSDRemovalForecast{BytesToMove: c.toMoveKiB(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
 
 	// Fits skips FitsBelowNearfull if all leaving OSDs are out. A removal needs that check even then: purging an OSD changes
 	// the weight of its host, which moves data again.
-	why, hint = c.Fits(leaving)
-	if why == "" {
-		why, hint = c.FitsBelowNearfull(leaving)
+	if problem := c.Fits(leaving); problem != nil {
+		return forecast, problem
 	}
-	return forecast, why, hint
+	return forecast, c.FitsBelowNearfull(leaving)
 }
 
 // fitsFreeSpace checks that the data of the leaving OSDs fits into the total free space of the other OSDs.
-func (c Model) fitsFreeSpace(leaving []int) (why, hint string) {
+func (c Model) fitsFreeSpace(leaving []int) *cephv1.Problem {
 	var need, free int64
 	for _, osd := range c.Map.OSDs {
 		if slices.Contains(leaving, osd.ID) {
@@ -234,9 +243,9 @@ func (c Model) fitsFreeSpace(leaving []int) (why, hint string) {
 	}
 
 	if need <= free {
-		return "", ""
+		return nil
 	}
-	return fmt.Sprintf("%d GiB must go elsewhere, and the other OSDs have %d GiB below the nearfull ratio", gib(need), gib(free)), addSpace
+	return tooFull("%d GiB must go elsewhere, and the other OSDs have %d GiB below the nearfull ratio", gib(need), gib(free))
 }
 
 // gib converts KiB to GiB, rounding up.
@@ -255,25 +264,24 @@ func (c Model) Turn(requested, ahead []int) string {
 	// draining holds the OSDs of ahead that are draining, or can start to.
 	draining := []int{}
 	for _, id := range ahead {
-		why, _ := c.Fits(append(slices.Clone(draining), id))
-		if why == "" || c.isOut(id) {
+		if c.Fits(append(slices.Clone(draining), id)) == nil || c.isOut(id) {
 			draining = append(draining, id)
 		}
 	}
 
-	why, _ := c.Fits(append(slices.Clone(draining), requested...))
-	if why == "" {
+	problem := c.Fits(append(slices.Clone(draining), requested...))
+	if problem == nil {
 		return ""
 	}
 	if len(draining) == 0 {
-		return "it has to wait: " + why
+		return "it has to wait: " + problem.Message
 	}
 
 	var names []string
 	for _, id := range draining {
 		names = append(names, ceph.OSDName(id))
 	}
-	return fmt.Sprintf("it waits for %s: together, %s", strings.Join(names, ", "), why)
+	return fmt.Sprintf("it waits for %s: together, %s", strings.Join(names, ", "), problem.Message)
 }
 
 func (c Model) isOut(id int) bool {

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -22,6 +25,9 @@ func isRefusal(got, want string) bool {
 	}
 	return strings.Contains(got, want)
 }
+
+// messageOf returns the message of a problem, or "" if there is none.
+func messageOf(problem *cephv1.Problem) string { return ptr.Deref(problem, cephv1.Problem{}).Message }
 
 // hostsOf returns a cluster with one pool, "data", that keeps poolSize copies on different hosts. Each further argument is a
 // host, named ha, hb and so on, and lists the used GiB of its OSDs. Every OSD has 100 GiB, and the IDs count up from 0.
@@ -102,7 +108,8 @@ func TestRoom(t *testing.T) {
 			wantRefusal: "only 2 are left",
 		},
 	} {
-		why, hint := c.model.Fits(c.leaving)
+		problem := ptr.Deref(c.model.Fits(c.leaving), cephv1.Problem{})
+		why, hint := problem.Message, problem.Hint()
 		if !isRefusal(why, c.wantRefusal) {
 			t.Errorf("%s: Fits = %q, want %q", c.name, why, c.wantRefusal)
 		}
@@ -118,7 +125,7 @@ func TestRefusalAlwaysNamesTheSameHost(t *testing.T) {
 
 	// A map's order is random, so a single attempt could pass by chance.
 	for range 50 {
-		why, _ := model.indexed().fitsFailureDomains(model.spreads(model.Map.Pools[0])[0], oneOfEachHost)
+		why := messageOf(model.indexed().fitsFailureDomains(model.spreads(model.Map.Pools[0])[0], oneOfEachHost))
 		if !strings.Contains(why, "must stay in host ha") {
 			t.Fatalf("why = %q, want it to name the first host, ha", why)
 		}
@@ -131,12 +138,12 @@ func TestDataThatHasLeftADownOSDCountsOnce(t *testing.T) {
 	model := hostsOf(3, []int64{70}, []int64{70}, []int64{70}, []int64{60})
 	missing := int64(10 * gibInKiB)
 	model.MissingKiB = &missing
-	if why, _ := model.Fits([]int{2}); why == "" {
+	if why := messageOf(model.Fits([]int{2})); why == "" {
 		t.Error("the data of a running OSD fits, want all of it to count")
 	}
 
 	model.Map.OSDs[2].Up = false
-	if why, _ := model.Fits([]int{2}); why != "" {
+	if why := messageOf(model.Fits([]int{2})); why != "" {
 		t.Errorf("Fits = %q, want only the 10 GiB that are missing to count", why)
 	}
 }
@@ -149,18 +156,18 @@ func TestTheSecondOSDOfAHostComesLater(t *testing.T) {
 	model.Map.OSDs[0].In = false
 	model.Usage.Nodes[0] = cephosd.NodeUsage{ID: 0}
 
-	if why, _ := model.Eventual().Fits([]int{1}); !strings.Contains(why, tooFewHosts) {
+	if why := messageOf(model.Eventual().Fits([]int{1})); !strings.Contains(why, tooFewHosts) {
 		t.Errorf("if osd.0 will not return, Fits = %q, want %q", why, tooFewHosts)
 	}
 
 	model.Returning = map[int]bool{0: true}
-	if why, _ := model.Eventual().Fits([]int{1}); why != "" {
+	if why := messageOf(model.Eventual().Fits([]int{1})); why != "" {
 		t.Errorf("if osd.0 will return, Fits = %q, want no refusal", why)
 	}
 	if why := model.Turn([]int{1}, nil); !strings.Contains(why, tooFewHosts) {
 		t.Errorf("until osd.0 returns, Turn = %q, want %q", why, tooFewHosts)
 	}
-	if why, _ := model.Eventual().Fits([]int{0, 1}); !strings.Contains(why, tooFewHosts) {
+	if why := messageOf(model.Eventual().Fits([]int{0, 1})); !strings.Contains(why, tooFewHosts) {
 		t.Errorf("for both OSDs at once, Fits = %q, want %q", why, tooFewHosts)
 	}
 }
@@ -194,12 +201,12 @@ func TestHeld(t *testing.T) {
 	model := hostsOf(2, []int64{55}, []int64{55}, []int64{55}, []int64{55})
 	model.Map.OSDs[0].In = false
 	model.Usage.Nodes[0] = cephosd.NodeUsage{ID: 0}
-	if why, _ := model.Fits([]int{0, 1}); why != "" {
+	if why := messageOf(model.Fits([]int{0, 1})); why != "" {
 		t.Fatalf("without the saved usage, Fits = %q, want no refusal", why)
 	}
 
 	model.Held[0] = 55 * gibInKiB
-	if why, _ := model.Fits([]int{0, 1}); !strings.Contains(why, "110 GiB") {
+	if why := messageOf(model.Fits([]int{0, 1})); !strings.Contains(why, "110 GiB") {
 		t.Errorf("with the saved usage, Fits = %q, want a refusal for the 110 GiB of both OSDs", why)
 	}
 }
@@ -294,7 +301,8 @@ func TestShrink(t *testing.T) {
 		},
 		"too few hosts": {hosts: [][]int64{{10}, {10}, {10}}, leaving: []int{0}, wantPercent: 15, wantRefusal: "only 2 are left"},
 	} {
-		forecast, why, _ := hostsOf(3, c.hosts...).Shrink(0, c.leaving)
+		forecast, problem := hostsOf(3, c.hosts...).Shrink(0, c.leaving)
+		why := messageOf(problem)
 
 		wantBytes := c.hosts[0][0] << 30 // all data of osd.0
 		if forecast.BytesToMove != wantBytes || forecast.UsedPercentAfter != c.wantPercent {
@@ -337,10 +345,10 @@ func TestCapacityDecisions(t *testing.T) {
 			case "Turn":
 				return verdict(f.Turn(f.Leaving, f.Ahead))
 			case "Shrink":
-				forecast, why, _ := f.Shrink(f.Leaving[0], f.Leaving)
-				return fmt.Sprintf("%d%% ", forecast.UsedPercentAfter) + verdict(why)
+				forecast, problem := f.Shrink(f.Leaving[0], f.Leaving)
+				return fmt.Sprintf("%d%% ", forecast.UsedPercentAfter) + verdict(messageOf(problem))
 			}
-			why, _ := f.Fits(f.Leaving)
+			why := messageOf(f.Fits(f.Leaving))
 			return verdict(why)
 		},
 	})
@@ -349,7 +357,7 @@ func TestCapacityDecisions(t *testing.T) {
 // The plugin's forecast for a lost host is that of removing its OSDs.
 func TestRecoveryAgreesWithRemoval(t *testing.T) {
 	model := hostsOf(3, []int64{20, 20, 20, 20}, []int64{20, 20, 20}, []int64{20}, []int64{20}, []int64{20}).indexed()
-	forecast, _, _ := model.Shrink(0, []int{0, 1, 2, 3})
+	forecast, _ := model.Shrink(0, []int{0, 1, 2, 3})
 	lost := model.recovery(model.Map.Pools[0])
 
 	// Host hb takes one copy, and three small hosts share the other two.
@@ -366,7 +374,7 @@ func TestDrainNeedsTheDomainsOfNestedRules(t *testing.T) {
 		{Op: "choose_indep", Num: 3, Type: "host"},
 		{Op: "choose_indep", Num: 2, Type: "osd"},
 	}
-	if why, _ := model.Fits([]int{0, 1}); !strings.Contains(why, "only 2 are left") {
+	if why := messageOf(model.Fits([]int{0, 1})); !strings.Contains(why, "only 2 are left") {
 		t.Errorf("Fits = %q, want a refusal for too few hosts", why)
 	}
 }
@@ -396,7 +404,7 @@ func TestLastOSDOfAHybridPoolsFirstClassMayLeave(t *testing.T) {
 			{Op: "take", ItemName: "default~ssd"}, {Op: "chooseleaf_firstn", Num: 1, Type: "host"},
 			{Op: "take", ItemName: "default~hdd"}, {Op: "chooseleaf_firstn", Num: hddCopies, Type: "host"},
 		}
-		if why, _ := model.Fits([]int{0}); (why != "") != wantRefused {
+		if why := messageOf(model.Fits([]int{0})); (why != "") != wantRefused {
 			t.Errorf("with firstn %d for the second class: %q, want refused = %v", hddCopies, why, wantRefused)
 		}
 	}
@@ -409,7 +417,7 @@ func TestRemedyForTooFewHosts(t *testing.T) {
 		"the pool needs 2 more" + remedies: hostsOf(3, []int64{10}, []int64{10}),
 		"the pool needs 1 more" + remedies: hostsOf(3, []int64{10, 10}, []int64{10, 10}),
 	} {
-		if _, hint := model.Fits([]int{0}); !strings.HasSuffix(hint, want) {
+		if hint := model.Fits([]int{0}).Hint(); !strings.HasSuffix(hint, want) {
 			t.Errorf("got %q, want it to end with %q", hint, want)
 		}
 	}

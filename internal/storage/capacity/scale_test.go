@@ -53,7 +53,7 @@ func TestIndexIsBuiltOnce(t *testing.T) {
 func BenchmarkValidateReplacement(b *testing.B) {
 	c := largeCluster(3000)
 	for b.Loop() {
-		if why, _ := c.Eventual().Fits([]int{0}); why != "" {
+		if why := messageOf(c.Eventual().Fits([]int{0})); why != "" {
 			b.Fatal(why)
 		}
 	}

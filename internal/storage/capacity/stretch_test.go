@@ -37,7 +37,8 @@ func TestRemovalInStretchMode(t *testing.T) {
 		model.Tree.Nodes[root].Children = []int{west.ID, east.ID, arbiter.ID}
 		model.Tree.Nodes = append(model.Tree.Nodes, west, east, arbiter)
 
-		if _, why, _ := model.Shrink(c.remove, []int{c.remove}); !isRefusal(why, c.wantRefusal) {
+		_, problem := model.Shrink(c.remove, []int{c.remove})
+		if why := messageOf(problem); !isRefusal(why, c.wantRefusal) {
 			t.Errorf("%s: the refusal is %q, want %q", name, why, c.wantRefusal)
 		}
 	}

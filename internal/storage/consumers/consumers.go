@@ -27,6 +27,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -189,18 +190,27 @@ func (l List) Blockers() (blockers kit.Blockers) {
 		names = append(names, consumer.Name)
 		lastOfKind := i == len(l)-1 || l[i+1].Kind != consumer.Kind
 		if lastOfKind {
-			blockers.Add(consumer.Kind, names...)
+			blockers.Add(blockerOf(consumer.Kind, names))
 			names = nil
-			if consumer.Kind == deletedPVC {
-				blockers[len(blockers)-1] += " (kept for undelete: wait for the expiry, or run kubectl castellan volume purge STORED_AS)"
-			}
 		}
 	}
 	return blockers
 }
 
+// blockerOf returns the blocker for consumers of one kind. Only the removal of a claim's volume loses data.
+func blockerOf(kind string, names []string) kit.Blocker {
+	switch kind {
+	case "PVC":
+		return kit.Blocker{Kind: kind, Names: names, Keep: kit.CopyOutOrRetain}
+	case deletedPVC:
+		purge := advice.Do("wait until they expire, or purge them").Guide("guides/undelete.md#remove-a-volume-early-or-keep-it-longer")
+		return kit.Blocker{Kind: kind, Names: names, Keep: "undelete those whose data you need, and copy it out", Remedy: purge}
+	}
+	return kit.Blocker{Kind: kind, Names: names, Empty: true}
+}
+
 // Wait returns the wait that blocks a deletion, or nil if there are no consumers.
-func (l List) Wait() *kit.Wait { return l.Blockers().Wait("delete them") }
+func (l List) Wait() *kit.Wait { return l.Blockers().Wait(kit.DeleteThem) }
 
 // ReasonInUse is the reason of the wait of an edit that would take away what its consumers need.
 const ReasonInUse = "InUse"
@@ -212,9 +222,9 @@ func (l List) WaitToEdit(field, change string) *kit.Wait {
 		return nil
 	}
 	return &kit.Wait{
-		Reason: ReasonInUse, Blocked: true, For: 10 * time.Second,
+		Reason: ReasonInUse, Severity: cephv1.Blocked, For: 10 * time.Second,
 		Message: fmt.Sprintf("%s: cannot %s: it is used by %s", field, change, l.Blockers()),
-		Hint:    "revert the edit; it takes effect once those volumes are deleted",
+		Remedy:  advice.Do("revert the edit; it takes effect once those volumes are deleted"),
 	}
 }
 

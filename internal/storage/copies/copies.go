@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -84,11 +85,11 @@ func (c Copy) Judge(now time.Time) string {
 type Problem struct {
 	Reason string
 	// Message describes the problem without the name. Condition appends the names of all problems that have the same
-	// Reason, Message and Hint.
+	// Reason, Message and Remedy.
 	Message string
-	// Name may come from a peer or a tenant, so it never appears in Hint.
-	Name string
-	Hint string
+	// Name may come from a peer or a tenant, so it never appears in Remedy.
+	Name   string
+	Remedy advice.Remedy
 }
 
 // Condition returns MirroringHealthy for the problems of a resource. healthy is the message if there are none.
@@ -99,31 +100,30 @@ func Condition(problems []Problem, healthy string) kit.Condition {
 
 	// Problems that differ only in their Name form a group, which is reported once.
 	var groups []Problem
-	members := map[Problem][]string{}
+	members := map[[3]string][]string{}
 	for _, problem := range problems {
-		group := Problem{Reason: problem.Reason, Message: problem.Message, Hint: problem.Hint}
-		if members[group] == nil {
-			groups = append(groups, group)
+		if members[problem.group()] == nil {
+			groups = append(groups, problem)
 		}
-		members[group] = append(members[group], problem.Name)
+		members[problem.group()] = append(members[problem.group()], problem.Name)
 	}
 
-	// Plan.Await picks the most important of several waits, and mentions the others. A blocked wait outranks one that is not,
-	// so a first copy gives the reason only if nothing else is wrong.
-	var all kit.Plan
-	for _, group := range groups {
-		slices.Sort(members[group])
-		all.Await(&kit.Wait{
-			Reason:  group.Reason,
-			Message: group.Message + ": " + kit.Few(members[group]),
-			Hint:    group.Hint,
-			Blocked: group.Reason != ReasonInitialSync,
-		})
+	// A first copy needs nobody, so it comes last, and gives the reason only if nothing else is wrong.
+	var blocked, waiting []cephv1.Problem
+	for _, first := range groups {
+		affected := slices.Sorted(slices.Values(members[first.group()]))
+		problem := cephv1.Problem{Reason: first.Reason, Message: first.Message + ": " + kit.Few(affected), Remedy: first.Remedy}
+		if first.Reason == ReasonInitialSync {
+			problem.Severity = cephv1.Waiting
+			waiting = append(waiting, problem)
+		} else {
+			blocked = append(blocked, problem)
+		}
 	}
-
-	text := cephv1.ComponentStatus{Message: all.Wait.Message, Hint: all.Wait.Hint, Also: all.Wait.Also}.Text()
-	return kit.Condition{Type: names.ConditionMirroringHealthy, Status: metav1.ConditionFalse, Reason: all.Wait.Reason, Message: text, Hint: all.Wait.Hint}
+	return kit.Reporting(names.ConditionMirroringHealthy, slices.Concat(blocked, waiting)...)
 }
+
+func (p Problem) group() [3]string { return [3]string{p.Reason, p.Message, p.Remedy.String()} }
 
 // NotChecked returns MirroringHealthy for copies that were not judged.
 func NotChecked(message string) kit.Condition {
@@ -132,9 +132,7 @@ func NotChecked(message string) kit.Condition {
 
 // CheckDisabled returns MirroringHealthy for a resource whose spec turns the check off.
 func CheckDisabled() kit.Condition {
-	c := NotChecked("the age of the copies is not checked")
-	c.Hint = "remove spec.statusCheck.mirror.disabled"
-	return c
+	return NotChecked("the age of the copies is not checked while spec.statusCheck.mirror.disabled is set")
 }
 
 // Unprotected returns the conditions of a resource that keep its data from counting as protected: those that are False or,

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -41,13 +42,15 @@ func TestJudge(t *testing.T) {
 func TestFirstCopyHidesNoProblem(t *testing.T) {
 	got := Condition([]Problem{
 		{Reason: ReasonInitialSync, Message: "copying", Name: "a"},
-		{Reason: ReasonBehind, Message: "old", Name: "c", Hint: "repair"},
-		{Reason: ReasonBehind, Message: "old", Name: "b", Hint: "repair"},
+		{Reason: ReasonBehind, Message: "old", Name: "c", Remedy: advice.Do("repair")},
+		{Reason: ReasonBehind, Message: "old", Name: "b", Remedy: advice.Do("repair")},
 	}, "")
 
-	message, hint := cephv1.SplitHint(got.Text())
-	if want := "old: b, c; also: copying: a"; got.Reason != ReasonBehind || message != want || hint != "repair" {
-		t.Errorf("got %s: %q with the hint %q, want Behind: %q with the hint \"repair\"", got.Reason, message, hint, want)
+	if want := "old: b, c (remedy: repair); also: copying: a"; got.Reason != ReasonBehind || got.Message != want {
+		t.Errorf("got %s: %q, want Behind: %q", got.Reason, got.Message, want)
+	}
+	if !got.Problems[0].NeedsPerson() || got.Problems[1].NeedsPerson() {
+		t.Errorf("problems = %+v, want only the old copies to need a person", got.Problems)
 	}
 }
 

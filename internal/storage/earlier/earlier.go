@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -164,33 +165,32 @@ func (c Check) Wait() *kit.Wait {
 	}
 
 	cl := c.cluster
-	startEmptyCommand := fmt.Sprintf("kubectl -n %s annotate --overwrite cephcluster %s %s %s=%s",
-		cl.Namespace, cl.Name, names.FieldManagerFlag, names.StartEmptyAnnotation, cl.UID)
-
-	startEmptyEffect := "leaves the old stores and disks alone"
+	var effect advice.Text = "leaves the old stores and disks alone"
 	if cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
-		startEmptyEffect = "WIPES the old disks because of spec.cleanupPolicy.wipeDevicesFromOtherClusters"
+		effect = "WIPES the old disks because of spec.cleanupPolicy.wipeDevicesFromOtherClusters"
 	}
+	startEmpty := advice.Do("start an empty cluster, which %s", effect).
+		Kubectl(cl.Namespace, "annotate --overwrite cephcluster %s "+names.FieldManagerFlag+" %s=%s", cl.Name, names.StartEmptyAnnotation, cl.UID)
 
 	if found := c.describeClusters(); found != "" && !c.confirmed() {
 		return &kit.Wait{
-			Reason: ReasonFound, Blocked: true, For: time.Minute,
+			Reason: ReasonFound, Severity: cephv1.Blocked, For: time.Minute,
 			Message: fmt.Sprintf("no new cluster is started, because %s on the nodes holds %s", cl.Spec.DataDirHostPath, found),
-			Hint: fmt.Sprintf("to get that cluster and its volumes back, run kubectl castellan -n %s restore; "+
-				"to start an empty cluster instead, which %s, run %s", cl.Namespace, startEmptyEffect, startEmptyCommand),
+			Remedy:  advice.Do("get that cluster and its volumes back").Plugin(cl.Namespace, "restore").Otherwise(startEmpty),
 		}
 	}
 
 	// The wait is blocked if a node has a problem that no timeout will end, so that the user has to act.
-	var awaited, problems []string
+	var awaited []string
+	var firstProblem *cephv1.Problem
 	blocked := false
 	for _, checked := range c.nodes {
 		if checked.answer != nil || !c.awaits(checked) {
 			continue
 		}
 		awaited = append(awaited, checked.Name)
-		if problem := checked.problem(c.now); problem != "" {
-			problems = append(problems, problem)
+		if problem := checked.problem(c.now); problem != nil {
+			firstProblem = cmp.Or(firstProblem, problem)
 			blocked = blocked || !c.mayPassOver(checked)
 		}
 	}
@@ -199,16 +199,19 @@ func (c Check) Wait() *kit.Wait {
 	}
 
 	wait := &kit.Wait{
-		Reason: ReasonChecking, Blocked: blocked && !c.confirmed(), For: poll,
+		Reason: ReasonChecking, For: poll,
 		Message: fmt.Sprintf("looking for the mon stores of an earlier cluster in %s on %s", cl.Spec.DataDirHostPath, kit.Few(awaited)),
 	}
-	if len(problems) > 0 {
-		wait.Message += ": " + problems[0]
-		wait.Hint = fmt.Sprintf("repair these nodes or their pods, because they may hold a cluster; to start an empty cluster regardless, which %s, run %s",
-			startEmptyEffect, startEmptyCommand)
-		if !blocked {
-			wait.Hint = fmt.Sprintf("a node that is down is passed over %v after another one has answered; %s", nodeTimeout, wait.Hint)
-		}
+	if firstProblem == nil {
+		return wait
+	}
+
+	wait.Problem = wait.Because(firstProblem)
+	wait.Remedy = advice.Do("repair these nodes or their pods, because they may hold a cluster").And(firstProblem.Remedy).Otherwise(startEmpty)
+	if !blocked {
+		wait.Message += fmt.Sprintf("; a node that is down is passed over %v after another one has answered", nodeTimeout)
+	} else if !c.confirmed() {
+		wait.Severity = cephv1.Blocked
 	}
 	return wait
 }
@@ -252,17 +255,17 @@ func (c Check) awaits(checked node) bool {
 	return c.now.Sub(slices.MaxFunc(starts, time.Time.Compare)) < nodeTimeout
 }
 
-// problem says why a node has not answered, or is "" if its pod is merely starting.
-func (n node) problem(now time.Time) string {
+// problem says why a node has not answered, or is nil if its pod is merely starting.
+func (n node) problem(now time.Time) *cephv1.Problem {
 	if !kube.NodeReady(n.Node) {
-		return "node " + n.Name + " is not ready"
+		return &cephv1.Problem{Message: "node " + n.Name + " is not ready"}
 	}
 	if n.pod == nil {
-		return ""
+		return nil
 	}
 	problem := diagnose.Pod(n.pod)
-	if problem == "" && now.Sub(n.pod.CreationTimestamp.Time) >= slowStart {
-		return "pod " + n.pod.Name + " has not answered"
+	if problem == nil && now.Sub(n.pod.CreationTimestamp.Time) >= slowStart {
+		return &cephv1.Problem{Message: "pod " + n.pod.Name + " has not answered"}
 	}
 	return problem
 }

@@ -84,7 +84,7 @@ func (s *scene) outcome() string {
 	plan := check.Plan()
 	text := fmt.Sprintf("create %d, delete %d, first mon %d, unchecked %v: ", len(plan.Create), len(plan.Delete), check.FirstMon(), check.Unchecked())
 	if wait := check.Wait(); wait != nil {
-		return text + wait.Reason + ": " + wait.Message + "; " + wait.Hint
+		return text + wait.Reason + ": " + wait.Message + "; " + wait.Hint()
 	}
 	return text + "bootstrap"
 }

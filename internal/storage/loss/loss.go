@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -26,8 +27,8 @@ type Loss struct {
 	// ID is the entry of the annotation that accepts the loss. The replacement gets another ID, so an annotation that is left
 	// in place accepts no later loss.
 	ID string
-	// Undo says how to get the data back, or is "" if there is no way.
-	Undo advice.Text
+	// Undo says how to get the data back, or is empty if there is no way.
+	Undo advice.Remedy
 }
 
 // List holds the losses of one resource.
@@ -54,12 +55,10 @@ func (l List) Wait(obj kit.Object, affected kit.Blockers) *kit.Wait {
 		message += fmt.Sprintf("; this affects %s", affected)
 	}
 
-	hint := advice.Format("to give up the data and continue with empty storage, run kubectl -n %s annotate --overwrite %s %s %s=%s "+names.FieldManagerFlag,
-		obj.GetNamespace(), strings.ToLower(kit.KindOf(obj)), obj.GetName(), names.AcceptLossAnnotation, advice.List(slices.Compact(ids), ","))
-	if undo := l[first].Undo; undo != "" {
-		hint = undo + "; or, " + hint
-	}
-	return &kit.Wait{Reason: Reason, Message: message, Hint: string(hint), Blocked: true, For: 10 * time.Second}
+	accept := advice.Do("give up the data, and continue with empty storage").
+		Kubectl(obj.GetNamespace(), "annotate --overwrite %s %s %s=%s "+names.FieldManagerFlag,
+			strings.ToLower(kit.KindOf(obj)), obj.GetName(), names.AcceptLossAnnotation, advice.List(slices.Compact(ids), ","))
+	return &kit.Wait{Reason: Reason, Severity: cephv1.Outage, Message: message, Remedy: l[first].Undo.Otherwise(accept), For: 10 * time.Second}
 }
 
 // InfoInstance is the key of status.info that shows that a RADOS namespace or subvolume group has existed. Ceph gives them no ID.

@@ -16,7 +16,7 @@ func TestNewPoolDoesNotDependOnTheAutoscaler(t *testing.T) {
 		t.Run(fmt.Sprint(osds, " OSDs"), func(t *testing.T) {
 			fake := cephtest.Healthy(t, osds, 1)
 			desired := poolsOfChart(t)
-			state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, desired...)
+			state, err := Observe(t.Context(), fake, &cephv1.CephCluster{Namespace: "ns"}, desired...)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -6,6 +6,8 @@ import (
 	"math"
 	"strconv"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
@@ -45,18 +47,20 @@ func (s State) pgsOfNewPool(desired Desired, rule string) (count, minimum int) {
 
 // planFirstSplit gives its minimum to a pool that the autoscaler has left at one PG. If the mons would refuse that, it
 // returns a warning instead.
-func (s State) planFirstSplit(desired Desired, have pool.Detail) (do []kit.Action, warning string) {
+func (s State) planFirstSplit(desired Desired, have pool.Detail) (do []kit.Action, warning *cephv1.Problem) {
 	count := fewestPGs(have.Number("pg_num_min"), have.Number("pg_num_max"))
 	stuck := have.PGNumTarget == 1 && count > 1
 	frozen := s.NoAutoscale || have.HasFlag("nopgchange")
 	if !stuck || frozen || !leavesCountToAutoscaler(desired, have.AutoscaleMode) {
-		return nil, ""
+		return nil, nil
 	}
 
 	rule, _ := s.ruleByID(have.CrushRule)
 	if !s.hasRoomFor(count-1, desired, rule.Name) {
-		return nil, fmt.Sprintf("Pool %s has one PG, because %d would exceed mon_max_pg_per_osd. Add OSDs, or raise that option in spec.cephConfig.global.",
-			have.Name, count)
+		return nil, &cephv1.Problem{
+			Message: fmt.Sprintf("pool %s has one PG, because %d would exceed mon_max_pg_per_osd", have.Name, count),
+			Remedy:  advice.Do("add OSDs, or raise that option in spec.cephConfig.global"),
+		}
 	}
 
 	_, storedBytes := s.Stored(have.ID)
@@ -64,7 +68,7 @@ func (s State) planFirstSplit(desired Desired, have pool.Detail) (do []kit.Actio
 		Then: set(have.Name, setting{"pg_num", strconv.Itoa(count), desired.Field}),
 		Event: kit.Event{Reason: ReasonDataMovement,
 			Message: fmt.Sprintf("pool %s had one PG and now gets %d; part of its data (%s) is being moved", have.Name, count, Size(storedBytes))},
-	}}, ""
+	}}, nil
 }
 
 // leavesCountToAutoscaler reports whether the spec has no pg_num and the autoscaler is on. mode applies unless the spec has one.

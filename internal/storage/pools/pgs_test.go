@@ -23,7 +23,7 @@ import (
 func applyAndAutoscale(t *testing.T, fake *cephtest.Cluster, desired ...Desired) map[string]pool.Detail {
 	t.Helper()
 	for range 3 {
-		state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, desired...)
+		state, err := Observe(t.Context(), fake, &cephv1.CephCluster{Namespace: "ns"}, desired...)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -187,7 +187,7 @@ func TestChartsPoolsGetTheirPGsOnEachRelease(t *testing.T) {
 // planOnly returns the plan for one pool.
 func planOnly(t *testing.T, fake *cephtest.Cluster, desired Desired) kit.Plan {
 	t.Helper()
-	state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, desired)
+	state, err := Observe(t.Context(), fake, &cephv1.CephCluster{Namespace: "ns"}, desired)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -286,7 +286,7 @@ func TestOverlappingRootsBlockOnlyOlderAutoscalers(t *testing.T) {
 	onSSDs := replicatedWith("ssd", nil)
 	onSSDs.Spec.DeviceClass = "ssd"
 	applyAndAutoscale(t, fake, onSSDs, replicatedWith("anywhere", nil))
-	state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, onSSDs)
+	state, err := Observe(t.Context(), fake, &cephv1.CephCluster{Namespace: "ns"}, onSSDs)
 	if err != nil {
 		t.Fatal(err)
 	}

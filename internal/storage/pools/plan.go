@@ -6,12 +6,11 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -56,7 +55,7 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 	}
 
 	var plan kit.Plan
-	var pendingMoves, redundancyWarnings, overlapWarnings, onePGWarnings []string
+	var pendingMoves, redundancyWarnings, overlapWarnings, onePGWarnings []*cephv1.Problem
 	for _, desiredPool := range desired {
 		have, exists := s.Pools[desiredPool.Name]
 		if !exists {
@@ -84,11 +83,16 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 		autoscalerBlocked = advisory(names.ConditionAutoscalerBlocked, "OverlappingRoots", overlapWarnings)
 	}
 
+	var ignored []*cephv1.Problem
+	for _, message := range append(withoutEffect(desired), s.ignoredInStretch(desired)...) {
+		ignored = append(ignored, &cephv1.Problem{Message: message})
+	}
+
 	plan.Conditions = []kit.Condition{
 		advisory(names.ConditionPlacementPending, "CrushUpdateNotAllowed", pendingMoves),
 		advisory(names.ConditionRedundancyReduced, "TooFewFailureDomains", redundancyWarnings),
 		autoscalerBlocked,
-		advisory(names.ConditionSettingsIgnored, "Unsupported", append(withoutEffect(desired), s.ignoredInStretch(desired)...)),
+		advisory(names.ConditionSettingsIgnored, "Unsupported", ignored),
 	}
 	return plan
 }
@@ -100,20 +104,19 @@ func withoutEffect(desired []Desired) (messages []string) {
 		erasure := desiredPool.Spec.ErasureCoded
 
 		for key, problem := range desiredPool.ignored {
-			sentence := strings.Replace(problem+".", "?.", "?", 1) // a question needs no period
-			messages = append(messages, desiredPool.Field+".parameters."+key+" is not applied: "+sentence)
+			messages = append(messages, desiredPool.Field+".parameters."+key+" is not applied: "+problem)
 		}
 
 		if replicated.HybridStorage != nil && desiredPool.Spec.IsErasureCoded() {
-			messages = append(messages, desiredPool.Field+".replicated.hybridStorage has no effect on an erasure coded pool.")
+			messages = append(messages, desiredPool.Field+".replicated.hybridStorage has no effect on an erasure coded pool")
 		} else if replicated.HybridStorage != nil && replicated.ReplicasPerFailureDomain > 1 {
-			messages = append(messages, desiredPool.Field+".replicated.replicasPerFailureDomain has no effect together with hybridStorage.")
+			messages = append(messages, desiredPool.Field+".replicated.replicasPerFailureDomain has no effect together with hybridStorage")
 		}
 		if replicated.SubFailureDomain != "" && replicated.ReplicasPerFailureDomain < 2 {
-			messages = append(messages, desiredPool.Field+".replicated.subFailureDomain has no effect unless replicasPerFailureDomain is 2 or more.")
+			messages = append(messages, desiredPool.Field+".replicated.subFailureDomain has no effect unless replicasPerFailureDomain is 2 or more")
 		}
 		if erasure.CrushOSDsPerFailureDomain == 1 && int(erasure.CrushNumFailureDomains) > desiredPool.size() {
-			messages = append(messages, desiredPool.Field+".erasureCoded.crushNumFailureDomains has no effect unless crushOSDsPerFailureDomain is 2 or more.")
+			messages = append(messages, desiredPool.Field+".erasureCoded.crushNumFailureDomains has no effect unless crushOSDsPerFailureDomain is 2 or more")
 		}
 
 		mirror := desiredPool.Spec.Mirroring
@@ -124,7 +127,7 @@ func withoutEffect(desired []Desired) (messages []string) {
 			"statusCheck":    desiredPool.Spec.StatusCheck != cephv1.MirrorHealthCheckSpec{},
 		} {
 			if set && desiredPool.Application != "rbd" {
-				messages = append(messages, desiredPool.Field+"."+field+" applies only to a CephBlockPool.")
+				messages = append(messages, desiredPool.Field+"."+field+" applies only to a CephBlockPool")
 			}
 		}
 	}
@@ -133,13 +136,15 @@ func withoutEffect(desired []Desired) (messages []string) {
 	return slices.Compact(messages) // the metadata pools of an object store share one spec
 }
 
-// advisory returns a condition that is True with the messages that are not empty, or absent if there are none.
-func advisory(condition, reason string, messages []string) kit.Condition {
-	messages = slices.DeleteFunc(messages, func(m string) bool { return m == "" })
-	if len(messages) == 0 {
-		return kit.Condition{Type: condition}
+// advisory returns a condition with a warning for each problem that is not nil.
+func advisory(condition, reason string, problems []*cephv1.Problem) kit.Condition {
+	var warnings []cephv1.Problem
+	for _, problem := range problems {
+		if problem != nil {
+			warnings = append(warnings, cephv1.Problem{Reason: reason, Severity: cephv1.Warning, Message: problem.Message, Remedy: problem.Remedy})
+		}
 	}
-	return kit.Condition{Type: condition, Status: metav1.ConditionTrue, Reason: reason, Message: strings.Join(messages, " ")}
+	return kit.Reporting(condition, warnings...)
 }
 
 // create creates a pool with everything that determines its placement. The next reconcile applies
@@ -265,8 +270,8 @@ type placement struct {
 	move bool
 	// settled is the new value of applied.Settled.
 	settled string
-	// pending is the message for names.ConditionPlacementPending if the rule differs from the spec but stays, and otherwise "".
-	pending string
+	// pending is the problem for names.ConditionPlacementPending if the rule differs from the spec but stays, and otherwise nil.
+	pending *cephv1.Problem
 }
 
 // placement decides whether an existing pool gets another CRUSH rule. That can move all its data, so a mere difference
@@ -296,12 +301,12 @@ func (s State) placement(desired Desired, have pool.Detail) placement {
 	}
 
 	_, storedBytes := s.Stored(have.ID)
-	message := fmt.Sprintf("Pool %s uses CRUSH rule %s (%s), but its %s asks for another placement (%s). The change would move its data (%s)",
+	message := fmt.Sprintf("pool %s uses CRUSH rule %s (%s), but its %s asks for another placement (%s). The change would move its data (%s)",
 		desired.Name, current.Name, actual, desired.Field, want, Size(storedBytes))
 
 	// Nothing is recorded as settled here, so setting enableCrushUpdates afterwards counts as an edit.
 	if !ptr.Deref(desired.Spec.EnableCrushUpdates, false) {
-		return placement{pending: message + "; set " + desired.Field + ".enableCrushUpdates to true to apply it."}
+		return placement{pending: &cephv1.Problem{Message: message, Remedy: advice.Do("set %s.enableCrushUpdates to true to apply it", desired.path())}}
 	}
 
 	// enableCrushUpdates may have been set for years while Rook ignored the difference, or the rule may have been assigned
@@ -309,8 +314,10 @@ func (s State) placement(desired Desired, have pool.Detail) placement {
 	old, recorded := s.recorded(have)
 	specEdited := recorded && old.Settled != specPlacement
 	if !specEdited && !s.rookWouldReplace(desired, current) {
-		return placement{settled: specPlacement, pending: message + " and does not come from an edit of the spec; set " + desired.Field +
-			".enableCrushUpdates to false and then to true to apply it."}
+		return placement{settled: specPlacement, pending: &cephv1.Problem{
+			Message: message + " and does not come from an edit of the spec",
+			Remedy:  advice.Do("set %s.enableCrushUpdates to false and then to true to apply it", desired.path()),
+		}}
 	}
 
 	return placement{move: true}

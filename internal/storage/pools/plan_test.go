@@ -16,7 +16,7 @@ func TestMultiStepRuleNeedsCeph19(t *testing.T) {
 	desired.Spec.ErasureCoded = cephv1.ErasureCodedSpec{DataChunks: 4, CodingChunks: 2, CrushNumFailureDomains: 3, CrushOSDsPerFailureDomain: 2}
 
 	for version, wantRefused := range map[string]bool{"18.2.7": true, "20.2.4": false} {
-		state, err := Observe(t.Context(), cephtest.Healthy(t, 3, 2, cephtest.Release(version)), &cephv1.ClusterSpec{}, desired)
+		state, err := Observe(t.Context(), cephtest.Healthy(t, 3, 2, cephtest.Release(version)), &cephv1.CephCluster{Namespace: "ns"}, desired)
 		if err != nil {
 			t.Fatalf("with Ceph %s: %v", version, err)
 		}
@@ -39,7 +39,7 @@ func TestPoolsCreatedTogetherNameTheLimitOfPGs(t *testing.T) {
 	large.Spec.Replicated.Size = 3
 	large.Spec.Parameters = map[string]string{"pg_num": "256"}
 
-	state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, small, large)
+	state, err := Observe(t.Context(), fake, &cephv1.CephCluster{Namespace: "ns"}, small, large)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestDataMovesOnlyForTheLiveSpec(t *testing.T) {
 	desired := Desired{Name: "vms", Field: "spec"}
 	desired.Spec.Replicated.Size = 3
 	plan := func() kit.Each {
-		state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, desired)
+		state, err := Observe(t.Context(), fake, &cephv1.CephCluster{Namespace: "ns"}, desired)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
@@ -52,6 +53,9 @@ func (d Desired) Tag() string {
 	return cmp.Or(d.Spec.Application, d.Application)
 }
 
+// path returns Field for a remedy. Controllers build Field from their own words and from indexes.
+func (d Desired) path() advice.Text { return advice.Text(d.Field) }
+
 // size returns the number of replicas or chunks.
 func (d Desired) size() int {
 	return int(d.Spec.Replicated.Size + d.Spec.ErasureCoded.DataChunks + d.Spec.ErasureCoded.CodingChunks)
@@ -77,8 +81,10 @@ func (d Desired) number(key string) int {
 type State struct {
 	// Map comes from the OSD map. It gives State the fields Pools, Profiles, RuleUsers, StretchMode, NoAutoscale and Release.
 	pool.Map
-	Crush crush.Map
-	Usage []status.PoolDF
+	// Namespace is that of the CephCluster, for the commands in remedies.
+	Namespace string
+	Crush     crush.Map
+	Usage     []status.PoolDF
 	// Config is the mons' configuration database.
 	Config []config.Option
 	// Records holds the operator's records in Ceph, among them each pool's poolRecord.
@@ -110,10 +116,11 @@ func (s *State) AddStatus(ctx context.Context, cl *cephv1.CephCluster, accepted 
 }
 
 // ObserveLayout is Observe without Usage and UnknownParameters, and so needs no mgr.
-func ObserveLayout(ctx context.Context, commander ceph.Commander, cluster *cephv1.ClusterSpec) (State, error) {
+func ObserveLayout(ctx context.Context, commander ceph.Commander, cluster *cephv1.CephCluster) (State, error) {
 	state := State{
-		Root:     cmp.Or(cluster.Storage.Config[storageconfig.CrushRoot], "default"),
-		External: cluster.External.Enable,
+		Namespace: cluster.Namespace,
+		Root:      cmp.Or(cluster.Spec.Storage.Config[storageconfig.CrushRoot], "default"),
+		External:  cluster.Spec.External.Enable,
 	}
 
 	recent := ceph.Recently(commander)
@@ -122,7 +129,7 @@ func ObserveLayout(ctx context.Context, commander ceph.Commander, cluster *cephv
 	if err != nil {
 		return state, err
 	}
-	state.Stretch = !cluster.External.Enable && (cluster.IsStretchCluster() || state.StretchMode.Enabled)
+	state.Stretch = !cluster.Spec.External.Enable && (cluster.Spec.IsStretchCluster() || state.StretchMode.Enabled)
 
 	state.Crush, err = crush.Recent(ctx, recent)
 	if err != nil {
@@ -137,7 +144,7 @@ func ObserveLayout(ctx context.Context, commander ceph.Commander, cluster *cephv
 }
 
 // Observe reads the state of all pools with a fixed number of shared reads.
-func Observe(ctx context.Context, commander ceph.Commander, cluster *cephv1.ClusterSpec, desired ...Desired) (State, error) {
+func Observe(ctx context.Context, commander ceph.Commander, cluster *cephv1.CephCluster, desired ...Desired) (State, error) {
 	state, err := ObserveLayout(ctx, commander, cluster)
 	if err != nil {
 		return state, err
@@ -247,8 +254,8 @@ func (a Create) Do(ctx context.Context, c ceph.Commander) error {
 
 	// The section is global because the OSDs use the option too: they do not activate PGs far beyond it.
 	return kit.Waiting(kit.Wait{
-		Reason: ReasonTooManyPGs, Message: a.What + ": " + err.Error(), Blocked: true, For: 15 * time.Second,
-		Hint: "add OSDs, or run ceph config set global mon_max_pg_per_osd N, with N above that number of PGs per OSD",
+		Reason: ReasonTooManyPGs, Message: a.What + ": " + err.Error(), Severity: cephv1.Blocked, For: 15 * time.Second,
+		Remedy: advice.Do("add OSDs, or raise mon_max_pg_per_osd above that number of PGs per OSD in the CephCluster's spec.cephConfig.global"),
 	})
 }
 

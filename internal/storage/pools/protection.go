@@ -126,10 +126,10 @@ func (s State) Lost(name string, known Evidence) loss.List {
 	switch {
 	case id == 0:
 		lost.Message = "pool " + name + " was deleted or renamed in Ceph"
-		lost.Undo = "if the pool was renamed, give it its name back"
+		lost.Undo = advice.Do("if the pool was renamed, give it its name back")
 	case renamed:
 		lost.Message = fmt.Sprintf("pool %s (ID %d) was renamed to %s in Ceph", name, id, newName)
-		lost.Undo = advice.Format("run kubectl castellan ceph osd pool rename %s %s", newName, name)
+		lost.Undo = advice.Do("give the pool its name back").Plugin(s.Namespace, "ceph osd pool rename %s %s", newName, name)
 	default:
 		lost.Message = fmt.Sprintf("pool %s (ID %d) was deleted in Ceph", name, id)
 	}
@@ -138,7 +138,7 @@ func (s State) Lost(name string, known Evidence) loss.List {
 		lost.Message += fmt.Sprintf(", and another pool (ID %d) has its name", have.ID)
 	}
 	if exists && renamed {
-		lost.Undo = "give the other pool a new name, and then " + lost.Undo
+		lost.Undo = advice.Do("give the other pool a new name").And(lost.Undo)
 	}
 	return loss.List{lost}
 }

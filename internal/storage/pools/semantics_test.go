@@ -53,7 +53,7 @@ func TestRookSemantics(t *testing.T) {
 
 			fake := cephtest.Healthy(t, 3, 1)
 			for range 5 {
-				state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, old)
+				state, err := Observe(t.Context(), fake, &cephv1.CephCluster{Namespace: "ns"}, old)
 				if err != nil {
 					return err
 				}

@@ -20,7 +20,6 @@ func (s State) awaitStretch(desired Desired) *kit.Wait {
 		return &kit.Wait{
 			Reason:  ReasonNoOSDs,
 			Message: "pool " + desired.Name + " needs OSDs in both zones",
-			Hint:    "see status.components.stretch of the CephCluster",
 			For:     3 * time.Second,
 		}
 	case s.StretchMode.Degraded > 0:
@@ -45,7 +44,7 @@ func (s State) ignoredInStretch(desired []Desired) (messages []string) {
 			"parameters.min_size":      desiredPool.Spec.Parameters["min_size"] != "",
 		} {
 			if set {
-				messages = append(messages, desiredPool.Field+"."+field+" has no effect in a stretch cluster.")
+				messages = append(messages, desiredPool.Field+"."+field+" has no effect in a stretch cluster")
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -121,26 +122,10 @@ func (s State) checkTopology(desired Desired) *kit.Wait {
 	}
 
 	if len(s.Crush.Devices) == 0 {
-		return &kit.Wait{Reason: ReasonNoOSDs, Message: "pool " + desired.Name + " needs OSDs, and the cluster has none yet",
-			Hint: "if this lasts, run kubectl castellan why cluster", For: 2 * time.Second}
+		return &kit.Wait{Reason: ReasonNoOSDs, Message: "pool " + desired.Name + " needs OSDs, and the cluster has none yet", For: 2 * time.Second}
 	}
 
 	if wait := s.awaitZones(desired); wait != nil && !exists {
-		return wait
-	}
-
-	refuseSpec := func(field, problem string) *kit.Wait {
-		message, hint := cephv1.SplitHint(problem)
-		return &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: desired.Field + "." + field + ": " + message, Hint: hint, For: 5 * time.Second, Blocked: true}
-	}
-
-	// lacksOSDs is refuseSpec for a problem that more OSDs can solve. The OSDs of a new cluster appear one by one, so a new
-	// pool gets the reason ReasonNoOSDs, and does not count as invalid.
-	lacksOSDs := func(field, problem string) *kit.Wait {
-		wait := refuseSpec(field, problem)
-		if !exists {
-			wait.Reason = ReasonNoOSDs
-		}
 		return wait
 	}
 
@@ -150,14 +135,12 @@ func (s State) checkTopology(desired Desired) *kit.Wait {
 		var ok bool
 		rule, ok = s.ruleByName(name)
 		if !ok {
-			return refuseSpec("parameters.crush_rule", "CRUSH rule "+name+" does not exist")
+			return desired.refuse("parameters.crush_rule", "CRUSH rule "+name+" does not exist", nil)
 		}
 	} else if exists && !moves {
 		rule, _ = s.ruleByID(have.CrushRule)
-	} else if field, problem := s.unknownName(desired); strings.HasSuffix(field, "ailureDomain") {
-		return refuseSpec(field, problem) // failureDomain or subFailureDomain names an unknown type, which more OSDs do not solve
-	} else if field != "" {
-		return lacksOSDs(field, problem)
+	} else if wait := s.unknownName(desired); wait != nil {
+		return wait
 	}
 
 	field := "replicated.size"
@@ -174,35 +157,58 @@ func (s State) checkTopology(desired Desired) *kit.Wait {
 
 	placeable := s.placeableReplicas(rule)
 	if placeable < needed {
-		wait := lacksOSDs(field, fmt.Sprintf("pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s)",
-			desired.Name, desired.size(), placeable, describe(rule, desired.size())))
-		wait.Hint = "add OSDs in more failure domains, or change " + desired.Field + ".failureDomain"
+		remedy := advice.Do("add OSDs in more failure domains, or change %s.failureDomain", desired.path())
 		if desired.Spec.IsReplicated() && placeable >= 3 { // with two copies, Ceph accepts writes to a single one
-			wait.Hint = fmt.Sprintf("set %s.replicated.size to %d, or add OSDs in more failure domains", desired.Field, placeable)
+			remedy = advice.Do("set %s.replicated.size to %d, or add OSDs in more failure domains", desired.path(), placeable)
 		}
 		if desired.Spec.IsErasureCoded() && !exists && placeable >= 3 { // the smallest code has three chunks
-			wait.Hint = fmt.Sprintf("give %s.erasureCoded at most %d chunks in total, or add OSDs in more failure domains", desired.Field, placeable)
+			remedy = advice.Do("give %s.erasureCoded at most %d chunks in total, or add OSDs in more failure domains", desired.path(), placeable)
 		}
-		return wait
+		return s.lacksOSDs(desired, field, describeShortage(desired.Name, rule, desired.size(), placeable), remedy)
 	}
 	if placeable < desired.number("min_size") {
-		return lacksOSDs("parameters.min_size",
-			fmt.Sprintf("would stop all I/O, because the CRUSH map can place only %d replicas of pool %s", placeable, desired.Name))
+		return s.lacksOSDs(desired, "parameters.min_size",
+			fmt.Sprintf("would stop all I/O, because the CRUSH map can place only %d replicas of pool %s", placeable, desired.Name),
+			advice.Do("set it to at most %d, or add OSDs in more failure domains", placeable))
 	}
 	return nil
 }
 
-// unknownName returns the first field that names a root, type or device class which the CRUSH map does not have, with the problem.
-func (s State) unknownName(desired Desired) (field, problem string) {
+func describeShortage(poolName string, rule crush.Rule, size, placeable int) string {
+	return fmt.Sprintf("pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s)", poolName, size, placeable, describe(rule, size))
+}
+
+// refuse returns the wait for a field of the pool that the CRUSH map cannot satisfy.
+func (d Desired) refuse(field, message string, remedy advice.Remedy) *kit.Wait {
+	return &kit.Wait{
+		Reason: kit.ReasonInvalidSpec, Severity: cephv1.Blocked, For: 5 * time.Second,
+		Message: d.Field + "." + field + ": " + message,
+		Remedy:  remedy,
+	}
+}
+
+// lacksOSDs is Desired.refuse for a problem that more OSDs can solve. The OSDs of a new cluster appear one by one, so a new
+// pool gets the reason ReasonNoOSDs, and does not count as invalid.
+func (s State) lacksOSDs(desired Desired, field, message string, remedy advice.Remedy) *kit.Wait {
+	wait := desired.refuse(field, message, remedy)
+	if _, exists := s.Pools[desired.Name]; !exists {
+		wait.Reason = ReasonNoOSDs
+	}
+	return wait
+}
+
+// unknownName refuses the first field that names a root, type or device class which the CRUSH map does not have.
+func (s State) unknownName(desired Desired) *kit.Wait {
 	root, class := s.rootAndClass(desired)
 	if !slices.ContainsFunc(s.Crush.Buckets, func(b crush.Bucket) bool { return b.Name == root }) {
-		return "crushRoot", cephv1.WithHint("root item "+root+" does not exist", "name a root that exists: kubectl castellan ceph osd tree")
+		return s.lacksOSDs(desired, "crushRoot", "root item "+root+" does not exist",
+			advice.Do("name a root that exists").Plugin(s.Namespace, "ceph osd tree"))
 	}
 	if domain := s.failureDomain(desired); !s.hasType(domain) {
-		return "failureDomain", "unknown type " + domain + "; use a CRUSH type such as osd, host, rack or zone"
+		return desired.refuse("failureDomain", "unknown type "+domain, advice.Do("use a CRUSH type such as osd, host, rack or zone"))
 	}
 	if sub := desired.Spec.Replicated.SubFailureDomain; sub != "" && !s.hasType(sub) {
-		return "replicated.subFailureDomain", "unknown type " + sub + "; use a CRUSH type such as osd or host"
+		return desired.refuse("replicated.subFailureDomain", "unknown type "+sub, advice.Do("use a CRUSH type such as osd or host"))
 	}
 
 	type classField struct{ field, class string }
@@ -215,16 +221,16 @@ func (s State) unknownName(desired Desired) (field, problem string) {
 	}
 	for _, c := range classes {
 		if c.class != "" && s.domains(subtree(root, c.class), "osd").Len() == 0 {
-			return c.field, cephv1.WithHint("device class "+c.class+" does not exist under root "+root,
-				"add OSDs of that class, or name a class that exists: kubectl castellan osd ls")
+			return s.lacksOSDs(desired, c.field, "device class "+c.class+" does not exist under root "+root,
+				advice.Do("add OSDs of that class, or name a class that exists").Plugin(s.Namespace, "osd ls"))
 		}
 	}
-	return "", ""
+	return nil
 }
 
-// shortageWarning returns the message for names.ConditionRedundancyReduced about a pool that lacks failure domains, or "".
+// shortageWarning returns the problem for names.ConditionRedundancyReduced about a pool that lacks failure domains, or nil.
 // It judges the size that the pool is about to get, so that a preview of an edit has the warning too.
-func (s State) shortageWarning(desired Desired) string {
+func (s State) shortageWarning(desired Desired) *cephv1.Problem {
 	have, exists := s.Pools[desired.Name]
 	size := desired.size()
 
@@ -251,26 +257,28 @@ func (s State) shortageWarning(desired Desired) string {
 
 	placeable := s.placeableReplicas(rule)
 	if !ruleKnown || placeable >= size {
-		return ""
+		return nil
 	}
 
-	remedy := "Add OSDs in another failure domain"
+	remedy := advice.Do("add OSDs in another failure domain")
 	if desired.Spec.IsReplicated() && !s.Stretch && placeable >= 3 { // with two copies, Ceph accepts writes to a single one
-		remedy += fmt.Sprintf(", or set %s.replicated.size to %d", desired.Field, placeable)
+		remedy = remedy.Then("or set %s.replicated.size to %d", desired.path(), placeable)
 	}
-	return fmt.Sprintf("Pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s), so its PGs never become clean, "+
-		"which can hold up drains and OSD updates. %s.", desired.Name, size, placeable, describe(rule, size), remedy)
+	return &cephv1.Problem{
+		Message: describeShortage(desired.Name, rule, size, placeable) + ", so its PGs never become clean, which can hold up drains and OSD updates",
+		Remedy:  remedy,
+	}
 }
 
-// unprotectedWritesWarning returns the message for names.ConditionRedundancyReduced about an existing pool that has redundancy,
-// but accepts writes when none of it is left, or "". Like shortageWarning, it judges what the pool is about to get.
-func (s State) unprotectedWritesWarning(d Desired, have pool.Detail) string {
+// unprotectedWritesWarning returns the problem for names.ConditionRedundancyReduced about an existing pool that has redundancy,
+// but accepts writes when none of it is left, or nil. Like shortageWarning, it judges what the pool is about to get.
+func (s State) unprotectedWritesWarning(d Desired, have pool.Detail) *cephv1.Problem {
 	// The data can be read from one replica, or from as many chunks as the pool has data chunks.
 	readable := max(int(d.Spec.ErasureCoded.DataChunks), 1)
 
 	// A min_size in the spec is the user's own choice, and in stretch mode it is Ceph's.
 	if d.size() <= readable || d.number("min_size") > 0 || s.Stretch {
-		return ""
+		return nil
 	}
 
 	// Ceph resets min_size whenever the size changes.
@@ -280,51 +288,59 @@ func (s State) unprotectedWritesWarning(d Desired, have pool.Detail) string {
 		minSize, _ = strconv.Atoi(reset)
 	}
 	if minSize > readable {
-		return ""
+		return nil
 	}
 
 	// A higher min_size is offered only if the pool could still spare an OSD. Otherwise every restart would stop its I/O.
-	remedy := "Set " + d.Field + ".replicated.size to 3"
+	remedy := advice.Do("set %s.replicated.size to 3", d.path())
 	if d.size() > readable+1 {
-		remedy = fmt.Sprintf(`Set %s.parameters.min_size to "%d"`, d.Field, readable+1)
+		remedy = advice.Do(`set %s.parameters.min_size to "%d"`, d.path(), readable+1)
 	} else if d.Spec.IsErasureCoded() {
-		remedy = "Copy the data to a pool with two coding chunks or three replicas"
+		remedy = advice.Do("copy the data to a pool with two coding chunks or three replicas")
 	}
-	return fmt.Sprintf("Pool %s acknowledges writes with a single copy of the data while its other OSDs are down or restart, "+
-		`so one failed disk can then lose data. %s, or accept the risk by setting %s.parameters.min_size to "%d".`, d.Name, remedy, d.Field, readable)
+	return &cephv1.Problem{
+		Message: "pool " + d.Name + " acknowledges writes with a single copy of the data while its other OSDs are down or restart, " +
+			"so one failed disk can then lose data",
+		Remedy: remedy.Then(`or accept the risk by setting %s.parameters.min_size to "%d"`, d.path(), readable),
+	}
 }
 
-// redundancyWarning returns the message for names.ConditionRedundancyReduced about an existing pool that has one replica, or
-// whose hybrid rule may put two replicas in one failure domain. Otherwise it returns "".
-func (s State) redundancyWarning(desired Desired, have pool.Detail) string {
+// redundancyWarning returns the problem for names.ConditionRedundancyReduced about an existing pool that has one replica, or
+// whose hybrid rule may put two replicas in one failure domain. Otherwise it returns nil.
+func (s State) redundancyWarning(desired Desired, have pool.Detail) *cephv1.Problem {
 	// Setting requireSafeReplicaSize to false shows that the single replica is intended.
 	if have.Size == 1 && desired.Spec.Replicated.RequireSafeReplicaSize == nil {
-		return fmt.Sprintf("Pool %s has one replica, so losing any of its OSDs loses data. Raise %s.replicated.size, or set requireSafeReplicaSize to false.",
-			desired.Name, desired.Field)
+		return &cephv1.Problem{
+			Message: "pool " + desired.Name + " has one replica, so losing any of its OSDs loses data",
+			Remedy:  advice.Do("raise %s.replicated.size, or set requireSafeReplicaSize to false", desired.path()),
+		}
 	}
 
 	// A hybrid rule chooses the primary and the other replicas independently, so both choices can fall on one failure
 	// domain.
 	hybrid := desired.Spec.Replicated.HybridStorage
 	if hybrid == nil {
-		return ""
+		return nil
 	}
 	root, _ := s.rootAndClass(desired)
 	domain := s.failureDomain(desired)
 	primary := s.domains(subtree(root, hybrid.PrimaryDeviceClass), domain)
 	secondary := s.domains(subtree(root, hybrid.SecondaryDeviceClass), domain)
 	if primary.Intersection(secondary).Len() == 0 {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("Pool %s may store two replicas on a %s that has both %s and %s OSDs. Separate the classes, or allow for it in the number of replicas.",
-		desired.Name, domain, hybrid.PrimaryDeviceClass, hybrid.SecondaryDeviceClass)
+	return &cephv1.Problem{
+		Message: fmt.Sprintf("pool %s may store two replicas on a %s that has both %s and %s OSDs",
+			desired.Name, domain, hybrid.PrimaryDeviceClass, hybrid.SecondaryDeviceClass),
+		Remedy: advice.Do("separate the classes, or allow for it in the number of replicas"),
+	}
 }
 
-// overlapWarning returns the message for names.ConditionAutoscalerBlocked, or "". The autoscaler skips pools
+// overlapWarning returns the problem for names.ConditionAutoscalerBlocked, or nil. The autoscaler skips pools
 // whose rules start from different subtrees that share an OSD.
-func (s State) overlapWarning(have pool.Detail) string {
+func (s State) overlapWarning(have pool.Detail) *cephv1.Problem {
 	if have.AutoscaleMode == "off" {
-		return ""
+		return nil
 	}
 
 	rootByRule := map[int]string{}
@@ -345,11 +361,13 @@ func (s State) overlapWarning(have pool.Detail) string {
 		}
 		for _, name := range slices.Sorted(maps.Keys(s.Pools)) {
 			if rootByRule[s.Pools[name].CrushRule] == root {
-				return fmt.Sprintf("The PG autoscaler skips pool %s because its root %s overlaps root %s of pool %s. Give every pool a deviceClass, including .mgr.",
-					have.Name, ownRoot, root, name)
+				return &cephv1.Problem{
+					Message: fmt.Sprintf("the PG autoscaler skips pool %s because its root %s overlaps root %s of pool %s", have.Name, ownRoot, root, name),
+					Remedy:  advice.Do("give every pool a deviceClass, including .mgr"),
+				}
 			}
 		}
 	}
 
-	return ""
+	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -56,6 +57,6 @@ func (s State) awaitZones(desired Desired) *kit.Wait {
 	return &kit.Wait{
 		Reason: ReasonNoOSDs, For: 2 * time.Second,
 		Message: fmt.Sprintf("pool %s waits for the cluster's other OSDs, because it can spread over zones if they are in %d", desired.Name, desired.zonesNeeded()),
-		Hint:    "if this lasts, run kubectl castellan why cluster, or set " + desired.Field + ".failureDomain",
+		Remedy:  advice.Do("set %s.failureDomain", desired.path()),
 	}
 }

@@ -42,7 +42,7 @@ func (c *zonedCluster) addHosts(zones ...string) {
 func (c *zonedCluster) settle() (last kit.Plan, domain string) {
 	c.t.Helper()
 	for range 5 {
-		state, err := Observe(c.t.Context(), c.fake, &cephv1.ClusterSpec{}, c.desired)
+		state, err := Observe(c.t.Context(), c.fake, &cephv1.CephCluster{Namespace: "ns"}, c.desired)
 		if err != nil {
 			c.t.Fatal(err)
 		}

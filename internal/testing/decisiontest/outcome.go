@@ -44,7 +44,7 @@ func Wait(w *kit.Wait, err error) string {
 		return "error | " + err.Error()
 	case w == nil:
 		return "ok"
-	case w.Blocked:
+	case w.NeedsPerson():
 		return "blocked " + w.Reason + " | " + w.String()
 	}
 	return "wait " + w.Reason + " | " + w.String()

@@ -5,6 +5,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 // Find returns the condition or the component of that name, or nil. A component that is Ready is True with the
@@ -18,7 +20,7 @@ func Find(cl *cephv1.CephCluster, name string) *cephv1.Condition {
 		Type:               cephv1.ConditionType(name),
 		Status:             corev1.ConditionFalse,
 		Reason:             cephv1.ConditionReason(component.Reason),
-		Message:            component.Text(),
+		Message:            kit.Describe(kube.ProblemsOf(cl, name)...),
 		ObservedGeneration: component.ObservedGeneration,
 		LastTransitionTime: component.Since,
 		LastHeartbeatTime:  component.Updated,

@@ -17,6 +17,7 @@ and that have sent at least a tenth as much as the node's busiest within the las
 {{- $daemons := printf `last_over_time(ceph_osd_metadata{namespace=%q}[1h]) or last_over_time(ceph_mon_metadata{namespace=%[1]q}[1h])` $namespace }}
 {{- $nodes := printf `label_replace(node_uname_info, "host", "$1", "nodename", "([^.]*).*") and on (host) label_replace(%s, "host", "$1", "hostname", "([^.]*).*")` $daemons }}
 {{- $interfaces := printf `((%s > 0) >= on (instance) group_left () 0.1 * max by (instance) (%[1]s) and on (instance) (%s))` $sent $nodes }}
+{{- $checkRemedies := .Files.Get "check-remedies.yaml" | fromYaml }}
 {{- $groups := list }}
 {{- range $group, $alerts := .Files.Get "alerts.yaml" | fromYaml }}
 {{- $rules := list }}
@@ -44,7 +45,7 @@ and that have sent at least a tenth as much as the node's busiest within the las
 {{- $query = regexReplaceAll `\bceph_\w+\{` $query (printf "${0}namespace=%q," $namespace) | replace ",}" "}" }}
 {{- $summary = print $summary (printf $nameList $query (empty .daemons | ternary "name" "ceph_daemon") (empty .title | ternary "" (print .title ": "))) }}
 {{- end }}
-{{- $remedy := required (print "alert " $name " has no remedy") .remedy | replace "<plugin>" (print "kubectl castellan -n " $namespace) | replace "<docs>" $docs }}
+{{- $remedy := required (print "alert " $name " has no remedy") (.remedy | default (get $checkRemedies $name)) | replace "<plugin>" (print "kubectl castellan -n " $namespace) | replace "<docs>" $docs }}
 {{- $description := printf "%s. %s" $summary $remedy }}
 {{- $runbook := printf "%s#%s" ($v.runbookURL | default (print $docs "operations/alerts.md")) (lower $name) }}
 {{- $rule := dict "alert" $name "expr" (replace "CEPH_INTERFACES" $interfaces $scoped) "labels" $labels "annotations" (dict "summary" $summary "description" $description "runbook_url" $runbook) }}

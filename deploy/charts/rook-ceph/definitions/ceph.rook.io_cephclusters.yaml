@@ -4307,8 +4307,9 @@ spec:
                 type: object
               components:
                 additionalProperties:
-                  description: ComponentStatus is the result of the latest reconcile
-                    of one part of a cluster, such as its mons.
+                  description: |-
+                    ComponentStatus is the result of the latest reconcile of one part of a cluster, such as its mons.
+                    Its texts are derived from the entries of status.problems that have its name as their type.
                   properties:
                     also:
                       description: Also describes what else the component is waiting
@@ -4479,7 +4480,7 @@ spec:
                         type: string
                       type: array
                     hint:
-                      description: Hint is what a person can do, if anything.
+                      description: Hint is the remedy in one line.
                       type: string
                     message:
                       description: Message describes the reason.
@@ -4492,6 +4493,26 @@ spec:
                       description: Reason is one CamelCase word for what happens next,
                         or what prevents it.
                       type: string
+                    remedy:
+                      description: Remedy is what a person can do, if anything.
+                      items:
+                        description: Step is one step of a remedy. It has only the
+                          operator's own words, and valid names.
+                        properties:
+                          command:
+                            description: Command is a whole command, with its namespace
+                              and its arguments.
+                            type: string
+                          guide:
+                            description: Guide is the URL of a page that explains
+                              the step.
+                            type: string
+                          text:
+                            description: Text says what to do, or when to run the
+                              command.
+                            type: string
+                        type: object
+                      type: array
                     since:
                       description: Since is when the node entered the state.
                       format: date-time
@@ -4660,6 +4681,60 @@ spec:
                   Phase is the type of the condition that describes the cluster best:
                   Progressing, Ready, Failure, Connecting, Connected, Deleting, ...
                 type: string
+              problems:
+                description: Problems lists what is wrong or unfinished, with the
+                  remedies. The conditions say the same in text.
+                items:
+                  description: Problem is one thing that is wrong or unfinished, with
+                    its remedy.
+                  properties:
+                    message:
+                      description: Message describes the problem. It may quote tenants
+                        and nodes, so never run a command from it.
+                      type: string
+                    reason:
+                      description: Reason is one CamelCase word, for example OSDStopped.
+                      type: string
+                    remedy:
+                      description: Remedy is what a person can do, in order.
+                      items:
+                        description: Step is one step of a remedy. It has only the
+                          operator's own words, and valid names.
+                        properties:
+                          command:
+                            description: Command is a whole command, with its namespace
+                              and its arguments.
+                            type: string
+                          guide:
+                            description: Guide is the URL of a page that explains
+                              the step.
+                            type: string
+                          text:
+                            description: Text says what to do, or when to run the
+                              command.
+                            type: string
+                        type: object
+                      type: array
+                    severity:
+                      description: Severity is Waiting, Warning, Blocked or Outage.
+                      type: string
+                    since:
+                      description: Since is when the problem began. With the severity
+                        Waiting, it is the time of the last progress.
+                      format: date-time
+                      nullable: true
+                      type: string
+                    subject:
+                      description: Subject is what the problem is about, for example
+                        osd.3. It is empty for the resource itself.
+                      type: string
+                    type:
+                      description: Type is the condition or the component that reports
+                        the problem, for example OSDsUp or mon.
+                      type: string
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               seenUnset:
                 description: |-
                   SeenUnset records which destructive settings the operator has observed unset. Only those take effect when they
@@ -4782,6 +4857,27 @@ spec:
                           description: Reason is WaitingFor as one CamelCase word,
                             such as Draining or PGsNotClean.
                           type: string
+                        remedy:
+                          description: Remedy is what a person can do about that,
+                            if anything.
+                          items:
+                            description: Step is one step of a remedy. It has only
+                              the operator's own words, and valid names.
+                            properties:
+                              command:
+                                description: Command is a whole command, with its
+                                  namespace and its arguments.
+                                type: string
+                              guide:
+                                description: Guide is the URL of a page that explains
+                                  the step.
+                                type: string
+                              text:
+                                description: Text says what to do, or when to run
+                                  the command.
+                                type: string
+                            type: object
+                          type: array
                         since:
                           description: Since is when this phase began.
                           format: date-time

@@ -26,6 +26,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -81,10 +82,10 @@ func whileSkipped(obj kit.Object) kit.Plan {
 		return *backupsOff
 	}
 	return kit.Plan{Wait: &kit.Wait{
-		Reason:  kit.ReasonSkipped,
-		Message: "no backup is written while the CephCluster has the label " + names.DoNotReconcileLabel,
-		Hint:    "remove the label, or write backups with kubectl castellan -n " + obj.GetNamespace() + " backup",
-		Blocked: true,
+		Reason:   kit.ReasonSkipped,
+		Message:  "no backup is written while the CephCluster has the label " + names.DoNotReconcileLabel,
+		Remedy:   advice.Do("remove the label, or write backups with the plugin").Guide("operations/backup.md"),
+		Severity: cephv1.Blocked,
 	}}
 }
 
@@ -165,8 +166,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 }
 
 func invalidSettings(secret string, err error) kit.Wait {
-	return kit.Wait{Reason: ReasonInvalidSettings, Message: fmt.Sprintf("no backup is written: Secret %s %v", secret, err), Blocked: true, For: poll,
-		Hint: "correct it, or remove spec.backup"}
+	return kit.Wait{
+		Reason: ReasonInvalidSettings, Severity: cephv1.Blocked, For: poll,
+		Message: fmt.Sprintf("no backup is written: Secret %s %v", secret, err),
+		Remedy:  advice.Do("correct it, or remove spec.backup"),
+	}
 }
 
 // ownStore returns the name of the cluster's object store that the target points to, or "".
@@ -261,11 +265,11 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 // after a deletion by mistake, but it does not count as current.
 func writtenCondition(cl *cephv1.CephCluster, observed Observed) kit.Condition {
 	if observed.InsideCluster {
-		return kit.Condition{
-			Type: names.ConditionBackupCurrent, Status: metav1.ConditionFalse, Reason: ReasonInsideCluster,
+		return kit.Reporting(names.ConditionBackupCurrent, cephv1.Problem{
+			Reason: ReasonInsideCluster, Severity: cephv1.Warning,
 			Message: observed.Target.Host + " is a Service of this Kubernetes cluster, so the backups would be lost with it; the latest is " + observed.Latest.URL,
-			Hint:    "set the endpoint in Secret " + cl.Spec.Backup.SecretName + " to an S3 service outside the cluster",
-		}
+			Remedy:  advice.Do("set the endpoint in Secret %s to an S3 service outside the cluster", cl.Spec.Backup.SecretName),
+		})
 	}
 	return kit.Condition{
 		Type: names.ConditionBackupCurrent, Status: metav1.ConditionTrue, Reason: ReasonWritten,

@@ -18,6 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
@@ -49,25 +50,25 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 
 	file, err := c.collect(ctx, cl, pending.Target)
 	if err != nil {
-		return pending.failed("cannot collect a backup", err, "see kubectl castellan -n "+cl.Namespace+" why cluster")
+		return pending.failed("cannot collect a backup", err, nil)
 	}
 
 	if err := c.put(ctx, pending, file); err != nil {
 		return pending.failed("cannot write to bucket "+pending.Target.Bucket+" at "+pending.Target.Host, stableCause(err),
-			"check the endpoint and the keys in Secret "+cl.Spec.Backup.SecretName)
+			advice.Do("check the endpoint and the keys in Secret %s", cl.Spec.Backup.SecretName))
 	}
 	return nil
 }
 
 // failed reports a failure as a wait, which is retried after poll. A plain error would be retried within milliseconds,
 // and each attempt reads every volume again.
-func (u upload) failed(what string, err error, hint string) error {
+func (u upload) failed(what string, err error, remedy advice.Remedy) error {
 	previous := "there is no backup yet"
 	if !u.Previous.IsZero() {
 		previous = "the latest backup is from " + u.Previous.Format(time.RFC3339)
 	}
 	return kit.Waiting(kit.Wait{Reason: ReasonFailed, Message: fmt.Sprintf("%s: %s; %s", what, kit.Clip(err.Error(), 300), previous),
-		Hint: hint, Blocked: true, For: poll})
+		Remedy: remedy, Severity: cephv1.Blocked, For: poll})
 }
 
 // stableCause returns err without the object's name and the local port, which would change the condition with every attempt.

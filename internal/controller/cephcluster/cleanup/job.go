@@ -166,7 +166,9 @@ func Progress(desired, job *batchv1.Job, pods []corev1.Pod, now time.Time) (Stat
 		return Failing, fmt.Sprintf("%s; its Job failed (%s) and will be recreated at %s", run.Error, run.Failure, run.RetryAt.UTC().Format(time.TimeOnly))
 	case run.Error != "":
 		return Failing, run.Error
+	case run.Problem != nil:
+		return Running, run.Problem.Message
 	default:
-		return Running, run.Problem
+		return Running, ""
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
@@ -59,9 +60,9 @@ func (c Ciphers) allowed() sets.Set[string] {
 	return out
 }
 
-// whyInUse describes who depends on a cipher, or returns "" if nobody does. A key of unknown type
+// whyInUse describes who depends on a cipher, or returns nil if nobody does. A key of unknown type
 // depends on every cipher.
-func (c Ciphers) whyInUse(cipher string) string {
+func (c Ciphers) whyInUse(cipher string) *cephv1.Problem {
 	uses := func(key ceph.Secret) bool {
 		t := string(cephx.TypeOf(key))
 		return !key.IsZero() && (t == cipher || t == "")
@@ -77,11 +78,13 @@ func (c Ciphers) whyInUse(cipher string) string {
 	prefix := "spec.security.cephx.allowedCiphers: " + cipher + " stays allowed because "
 	switch {
 	case len(names) > 0:
-		return fmt.Sprintf("%s%d keys use it, including %s; rotate or remove them", prefix, len(names), strings.Join(names[:min(len(names), 4)], ", "))
+		message := fmt.Sprintf("%s%d keys use it, including %s", prefix, len(names), strings.Join(names[:min(len(names), 4)], ", "))
+		return &cephv1.Problem{Message: message, Remedy: advice.Do("rotate or remove them")}
 	case c.Monmap.ServiceCipher.Name == cipher:
-		return prefix + "service tickets use it; change that with `ceph mon set auth_service_cipher`"
+		remedy := advice.Do("change the mons' setting auth_service_cipher to another cipher")
+		return &cephv1.Problem{Message: prefix + "service tickets use it", Remedy: remedy}
 	}
-	return ""
+	return nil
 }
 
 // weakTickets reports whether service tickets use aes although every daemon has shown, by its key,
@@ -95,14 +98,14 @@ func (c Ciphers) weakTickets() bool {
 // plan returns the next cipher change, and the parts of the spec that cannot be applied. It adds
 // ciphers first, then moves the default for new keys, and removes a cipher last. Without
 // allowedCiphers it removes none.
-func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []string) {
+func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []cephv1.Problem) {
 	have := c.allowed()
 	settings := spec.Security.CephX
 
 	// Mons that are too old to know key types list no ciphers.
 	if len(have) == 0 {
 		if !cephx.Permitted(settings, cephv1.CephxKeyTypeAES) {
-			problems = []string{"spec.security.cephx.allowedCiphers: aes stays allowed until all mons run Ceph 19.2.6, 20.2.4 or later"}
+			problems = []cephv1.Problem{{Message: "spec.security.cephx.allowedCiphers: aes stays allowed until all mons run Ceph 19.2.6, 20.2.4 or later"}}
 		}
 		return nil, problems
 	}
@@ -132,7 +135,8 @@ func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []str
 		if cephx.Permitted(settings, keyType) {
 			want.Insert(string(keyType))
 		} else {
-			problems = append(problems, fmt.Sprintf("spec.security.cephx.%s.keyType: %s is not in spec.security.cephx.allowedCiphers", group, keyType))
+			message := fmt.Sprintf("spec.security.cephx.%s.keyType: %s is not in spec.security.cephx.allowedCiphers", group, keyType)
+			problems = append(problems, cephv1.Problem{Message: message})
 		}
 	}
 
@@ -143,8 +147,8 @@ func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []str
 
 	// Removing a cipher that is in use would lock its users out.
 	for _, cipher := range sets.List(have.Difference(want)) {
-		if why := c.whyInUse(cipher); why != "" {
-			problems = append(problems, why)
+		if why := c.whyInUse(cipher); why != nil {
+			problems = append(problems, *why)
 			want.Insert(cipher)
 		}
 	}
@@ -191,8 +195,8 @@ func (s SetCiphers) Do(ctx context.Context, commander ceph.Commander) error {
 			return err
 		}
 		for _, cipher := range sets.List(live.allowed().Delete(s.Ciphers...)) {
-			if why := live.whyInUse(cipher); why != "" {
-				return kit.Waiting(kit.Wait{Reason: "CipherInUse", Message: why, Blocked: true, For: time.Second})
+			if why := live.whyInUse(cipher); why != nil {
+				return kit.Waiting(kit.Wait{Reason: "CipherInUse", Message: why.Message, Remedy: why.Remedy, Severity: cephv1.Blocked, For: time.Second})
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
@@ -41,7 +42,7 @@ func TestCiphers(t *testing.T) {
 				must(actions[0].(SetCiphers).Do(ctx, fake))
 				continue
 			}
-			got, text := fmt.Sprint(sets.List(ciphers.allowed()), " ", ciphers.Monmap.PreferredCipher.Name), strings.Join(problems, "; ")
+			got, text := fmt.Sprint(sets.List(ciphers.allowed()), " ", ciphers.Monmap.PreferredCipher.Name), kit.Describe(problems...)
 			if got != want || !strings.Contains(text, wantProblem) || wantProblem == "" && text != "" {
 				t.Fatalf("got %s (%s), want %s (%s)", got, text, want, wantProblem)
 			}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -16,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephconfig "github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
@@ -333,14 +333,19 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 	// During a rollout, the OSDs of the last batch are only briefly down.
 	if len(observed.OutdatedOSDs) > 0 && !restartingOSDs(cl) {
-		plan.Await(&kit.Wait{Reason: "OldOSDsDown", For: 15 * time.Second, Hint: "start them, or replace or remove those that are dead",
-			Message: "require-osd-release cannot be raised: " + kit.Few(observed.OutdatedOSDs) + " last ran an older release"})
+		plan.Await(&kit.Wait{
+			Reason: "OldOSDsDown", For: 15 * time.Second,
+			Message: "require-osd-release cannot be raised: " + kit.Few(observed.OutdatedOSDs) + " last ran an older release",
+			Remedy:  advice.Do("start them, or replace or remove those that are dead"),
+		})
 	}
 
 	plan.Do = append(plan.Do, planMutes(cl.Spec.HealthCheck.MuteHealthWarning, observed.Mutes)...)
 	ciphers, problems := observed.Ciphers.plan(&cl.Spec)
 	plan.Do = append(plan.Do, ciphers...)
-	problems = append(problems, observed.Problems...)
+	for _, message := range observed.Problems {
+		problems = append(problems, cephv1.Problem{Message: message})
+	}
 
 	// Options go last because Ceph may reject one.
 	if len(change.Set)+len(change.Remove) > 0 {
@@ -355,10 +360,9 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		plan.Do = append(plan.Do, kit.Apply{Object: cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(after))})
 	}
 
-	if len(problems) > 0 {
-		// User Secrets and ConfigMaps are not watched, so poll.
-		plan.Await(&kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(problems, "; "),
-			Hint: "correct or remove these settings", Blocked: true, For: 30 * time.Second})
+	invalid := cephv1.Problem{Reason: "InvalidCephConfig", Severity: cephv1.Blocked, Remedy: advice.Do("correct or remove this setting")}
+	for _, problem := range problems {
+		plan.Await(&kit.Wait{Problem: invalid.Because(&problem), For: 30 * time.Second}) // users' Secrets and ConfigMaps are not watched
 	}
 	return plan
 }

@@ -135,7 +135,7 @@ func TestRefusedSettings(t *testing.T) {
 	if diff := cmp.Diff(want, wait.Wait.Message); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if !wait.Wait.Blocked || strings.Contains(fmt.Sprintf("%v %+v", err, apply), "canary") {
+	if !wait.Wait.NeedsPerson() || strings.Contains(fmt.Sprintf("%v %+v", err, apply), "canary") {
 		t.Errorf("error = %v, want a blocked wait that does not reveal the Secret's value", err)
 	}
 	if diff := cmp.Diff([]string{"good"}, mons.set); diff != "" {

@@ -10,6 +10,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
@@ -137,7 +138,7 @@ func (c *Controller) verify(ctx context.Context, cluster access.Cluster, action 
 	return kit.Waiting(kit.Wait{
 		Reason:  ReasonRejected,
 		Message: fmt.Sprintf("the new %s key of %s is not used, because a login with it failed: %v", cephx.TypeOf(action.Key), action.Entity, err),
-		Hint:    "if this persists, update the operator or change spec.security.cephx.daemon.keyType", Blocked: true, For: pollHeld,
+		Remedy:  advice.Do("update the operator, or change spec.security.cephx.daemon.keyType"), Severity: cephv1.Blocked, For: pollHeld,
 	})
 }
 
@@ -194,7 +195,7 @@ func (a adminUnused) confirm(ctx context.Context, live client.Reader, namespace 
 	for i := range gateways.Items {
 		// Rook's gateways copy the key when they start.
 		if pod := &gateways.Items[i]; pod.Status.Phase == corev1.PodRunning && slices.Contains(mountedSecrets(pod), identity.AdminKeyring) {
-			return held("remove the annotation "+names.AdoptedAnnotation+" from its Deployment; see "+names.DocsURL+"guides/nvmeof.md",
+			return held(advice.Do("remove the annotation "+names.AdoptedAnnotation+" from its Deployment").Guide("guides/nvmeof.md"),
 				"the NVMe-oF gateway in pod %s uses the admin key", pod.Name), nil
 		}
 	}
@@ -203,6 +204,6 @@ func (a adminUnused) confirm(ctx context.Context, live client.Reader, namespace 
 	if len(attached) == 0 {
 		return nil, err
 	}
-	return held("stop their pods, then put the key of a CephClient in their nodeStageSecretRef",
+	return held(advice.Do("stop their pods, then put the key of a CephClient in their nodeStageSecretRef"),
 		"volumes are mounted with the admin key: %s", kit.Few(attached)), nil
 }

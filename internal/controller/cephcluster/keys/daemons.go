@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -82,7 +83,7 @@ func (p *planner) planDaemons() {
 
 	// There may be thousands of waits. Report the first that ends by itself, and the first that is blocked.
 	for _, blocked := range []bool{false, true} {
-		if i := slices.IndexFunc(waits, func(w *kit.Wait) bool { return w.Blocked == blocked }); i >= 0 {
+		if i := slices.IndexFunc(waits, func(w *kit.Wait) bool { return w.NeedsPerson() == blocked }); i >= 0 {
 			wait := *waits[i]
 			wait.Message += fmt.Sprintf(" (keys left: %d)", len(waits))
 			p.plan.Await(&wait)
@@ -205,7 +206,9 @@ func (p *planner) mdsKeysLeft() bool {
 func (p *planner) replaceGateway(entity string) *kit.Wait {
 	answer := p.gatewayStops[entity]
 	if wait := answer.Refusal; wait != nil {
-		return &kit.Wait{Reason: wait.Reason, Message: "the key of " + entity + " is kept: " + wait.Message, Hint: wait.Hint, Blocked: wait.Blocked, For: poll}
+		kept := kit.Wait{Problem: wait.Problem, For: poll}
+		kept.Message = "the key of " + entity + " is kept: " + wait.Message
+		return &kept
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(p.deployments)) {
@@ -269,10 +272,11 @@ func (p *planner) planOSD(osd cephosd.OSD) *kit.Wait {
 
 	// The operator cannot restart this OSD, so the OSD could not get a new key.
 	case deployment != nil && osdspec.Replacing(deployment.Annotations):
-		return held("let that finish, or cancel it", "%s is being replaced or removed", user.Name)
+		return held(advice.Do("let that finish, or cancel it"), "%s is being replaced or removed", user.Name)
 	case deployment == nil || kube.Skipped(deployment):
-		return held("remove the label "+names.DoNotReconcileLabel+" if it is set, or attach the OSD's disk; only if that is gone for good, remove the OSD",
-			"%s is not managed by the operator", user.Name)
+		remedy := advice.Do("remove the label " + names.DoNotReconcileLabel + " if it is set, or attach the OSD's disk").
+			Then("only if that is gone for good, remove the OSD")
+		return held(remedy, "%s is not managed by the operator", user.Name)
 
 	case len(needKey) > 0 && !hasVerifiedPending:
 		// Both keys are published together, so that the OSD restarts once.

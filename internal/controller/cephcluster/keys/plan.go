@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
@@ -122,8 +123,8 @@ func rotating(format string, args ...any) *kit.Wait {
 }
 
 // held returns a wait that needs the user.
-func held(hint, format string, args ...any) *kit.Wait {
-	return &kit.Wait{Reason: ReasonHeld, Message: fmt.Sprintf(format, args...), Hint: hint, Blocked: true, For: pollHeld}
+func held(remedy advice.Remedy, format string, args ...any) *kit.Wait {
+	return &kit.Wait{Reason: ReasonHeld, Message: fmt.Sprintf(format, args...), Remedy: remedy, Severity: cephv1.Blocked, For: pollHeld}
 }
 
 // whyNotRotate returns why the keys of a field of spec.security.cephx cannot be rotated now, or nil.
@@ -134,13 +135,13 @@ func (p *planner) whyNotRotate(field string, spec cephv1.CephxConfig) *kit.Wait 
 
 	switch {
 	case !cephx.Enabled(spec):
-		return held("set it to KeyGeneration to finish", "%s.keyRotationPolicy was disabled during a rotation", field)
+		return held(advice.Do("set it to KeyGeneration to finish"), "%s.keyRotationPolicy was disabled during a rotation", field)
 	case !version.Has(release.AuthRotate):
-		return held("upgrade Ceph to "+release.Advised, "%s: rotation needs Ceph 19.2.3", field)
+		return held(advice.Do("upgrade Ceph to "+release.Advised), "%s: rotation needs Ceph 19.2.3", field)
 	case keyType != "" && !cephx.Permitted(p.spec(), keyType):
-		return held("change one of them", "%s.keyType: %s is not in spec.security.cephx.allowedCiphers", field, keyType)
+		return held(advice.Do("change one of them"), "%s.keyType: %s is not in spec.security.cephx.allowedCiphers", field, keyType)
 	case keyType == cephv1.CephxKeyTypeAES256K && !version.Has(release.AES256K):
-		return held("upgrade Ceph to "+release.Advised, "%s.keyType: %s needs Ceph 19.2.6 or 20.2.4", field, keyType)
+		return held(advice.Do("upgrade Ceph to "+release.Advised), "%s.keyType: %s needs Ceph 19.2.6 or 20.2.4", field, keyType)
 	}
 
 	// During an upgrade, the spec's version says nothing about the daemons that still run the old one.
@@ -161,10 +162,10 @@ func (p *planner) whyNotRotateDaemons() *kit.Wait {
 
 	// A daemon gets its new key only by restarting, so no key is issued while the operator cannot restart every daemon.
 	if rollout.Paused(p.cluster.Object) {
-		return held("remove the annotation "+names.PauseRolloutAnnotation, "keys are not rotated while restarts are paused")
+		return held(advice.Do("remove the annotation "+names.PauseRolloutAnnotation), "keys are not rotated while restarts are paused")
 	}
 	if len(p.unadopted) > 0 {
-		return held("remove the label "+names.DoNotReconcileLabel+" from them and their resources; if none has it, run kubectl castellan why cluster",
+		return held(advice.Do("remove the label "+names.DoNotReconcileLabel+" from them and their resources, if they have it"),
 			"keys are not rotated until these Deployments are adopted: %s", kit.Few(p.unadopted))
 	}
 
@@ -173,7 +174,7 @@ func (p *planner) whyNotRotateDaemons() *kit.Wait {
 	want := cmp.Or(cephx.DaemonKeyType(p.spec()), have)
 	monsAreReady := want == have && p.monsAccept(want)
 	if have != "" && !monsAreReady {
-		return rotating("waiting for the mons to create and accept %s keys; see status.components.config", want)
+		return rotating("waiting for the mons to create and accept %s keys", want)
 	}
 	return nil
 }
@@ -400,7 +401,7 @@ func (p *planner) planPeers() {
 // rotateAtOnce replaces a key without the pending stage, in which the key's type could not be chosen.
 func (p *planner) rotateAtOnce(entity string, keyType cephv1.CephxKeyType) *kit.Wait {
 	if keyType != "" && !p.monsAccept(keyType) {
-		return rotating("waiting for the mons to accept %s keys for %s; see status.components.config", keyType, entity)
+		return rotating("waiting for the mons to accept %s keys for %s", keyType, entity)
 	}
 	return p.addChange(auth.Rotate(entity, string(keyType)))
 }

@@ -32,6 +32,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -284,30 +285,30 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		// The Secret can be garbage-collected at any moment, which would leave a cluster built
 		// from it without an identity.
 		return kit.Plan{Wait: &kit.Wait{
-			Reason: "PreviousClusterTerminating", Blocked: true, For: time.Second,
+			Reason: "PreviousClusterTerminating", Severity: cephv1.Blocked, For: time.Second,
 			Message: fmt.Sprintf("Secret %s is owned by a previous CephCluster (uid %s); waiting for it to be garbage-collected", identity.Secret, owners[0]),
-			Hint:    "to adopt the previous cluster, remove metadata.ownerReferences from the Secret",
+			Remedy:  advice.Do("to adopt the previous cluster, remove metadata.ownerReferences from the Secret"),
 		}}
 	}
 
 	if observed.DataDirConflict != "" {
-		hint := "use another directory, or run the two clusters on different nodes with spec.placement"
+		remedy := advice.Do("use another directory, or run the two clusters on different nodes with spec.placement")
 		if observed.Stored.Bootstrapped { // its mons would not find their stores in another directory
-			hint = "run the two clusters on different nodes with spec.placement, or delete the one that is not needed"
+			remedy = advice.Do("run the two clusters on different nodes with spec.placement, or delete the one that is not needed")
 		}
 		return kit.Plan{Wait: &kit.Wait{
-			Reason: kit.ReasonInvalidSpec, Blocked: true, For: time.Minute,
+			Reason: kit.ReasonInvalidSpec, Severity: cephv1.Blocked, For: time.Minute,
 			Message: fmt.Sprintf("spec.dataDirHostPath: %q is used by %s; their mon stores and sockets would conflict",
 				cl.Spec.DataDirHostPath, observed.DataDirConflict),
-			Hint: hint,
+			Remedy: remedy,
 		}}
 	}
 
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{Wait: &kit.Wait{
-			Reason: "CleanupConfirmed", Blocked: true, For: time.Hour,
+			Reason: "CleanupConfirmed", Severity: cephv1.Blocked, For: time.Hour,
 			Message: "spec.cleanupPolicy.confirmation is set: reconciliation is paused, and deleting the CephCluster wipes its data",
-			Hint:    "remove that field, unless the cluster is to be destroyed",
+			Remedy:  advice.Do("remove that field, unless the cluster is to be destroyed"),
 		}}
 	}
 
@@ -342,9 +343,9 @@ func awaitRestore(cl *cephv1.CephCluster, observed Observed) *kit.Wait {
 
 	// A restore has begun but not finished, so the mon's store may be older than the OSDs' maps, or only partly rebuilt.
 	return &kit.Wait{
-		Reason: "RestoreUnfinished", Blocked: true, For: time.Minute,
+		Reason: "RestoreUnfinished", Severity: cephv1.Blocked, For: time.Minute,
 		Message: fmt.Sprintf("Ceph cluster %s is not started, because its restore has not brought the mons back", observed.Stored.Identity.FSID),
-		Hint:    "run kubectl castellan -n " + cl.Namespace + " restore, with the backup's file if you have one",
+		Remedy:  advice.Do("continue the restore, and add the backup's file if you have one").Plugin(cl.Namespace, "restore"),
 	}
 }
 

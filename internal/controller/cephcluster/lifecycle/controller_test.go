@@ -178,7 +178,7 @@ func TestReplacementDoesNotBlockDeletion(t *testing.T) {
 	if diff := cmp.Diff(map[string]bool{"rook-ceph-osd-0": true, "rook-ceph-osd-1": false}, ignoresLabel); diff != "" {
 		t.Errorf("deletions that ignore the label (-want +got):\n%s", diff)
 	}
-	if plan.Wait == nil || !strings.Contains(plan.Wait.Message, "rook-ceph-osd-1 (has label") || !strings.Contains(plan.Wait.Hint, "remove the label") || strings.Contains(plan.Wait.Message, "rook-ceph-osd-0 (") {
+	if plan.Wait == nil || !strings.Contains(plan.Wait.Message, "rook-ceph-osd-1 (has label") || !strings.Contains(plan.Wait.Hint(), "remove the label") || strings.Contains(plan.Wait.Message, "rook-ceph-osd-0 (") {
 		t.Errorf("wait = %+v, want it to ask for the removal of the label from osd-1 only", plan.Wait)
 	}
 }

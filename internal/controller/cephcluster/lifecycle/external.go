@@ -261,11 +261,8 @@ func planImage(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	plan.Status = next
 
 	plan.Conditions = []kit.Condition{{Type: names.ConditionCephImageAccepted}, releaseOldCondition(provider)}
-	refuse := func(reason, message string) {
-		accepted := &plan.Conditions[0]
-		accepted.Status = metav1.ConditionFalse
-		accepted.Reason = reason
-		accepted.Message = message
+	refuse := func(message string) {
+		plan.Conditions[0] = kit.Reporting(names.ConditionCephImageAccepted, cephv1.Problem{Reason: kit.ReasonInvalidSpec, Message: message})
 	}
 
 	if runsDaemons(observed.Stored) {
@@ -281,21 +278,21 @@ func planImage(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	case !runsDaemons(observed.Stored) || !imageChanged(cl):
 		plan.Delete = append(plan.Delete, &batchv1.Job{Name: names.VersionJob, Namespace: cl.Namespace})
 	case specErr != nil:
-		refuse(kit.ReasonInvalidSpec, specErr.Error())
+		refuse(specErr.Error())
 
 	case parseErr != nil: // the version Job has no result yet
 		// The wait for the version Job is reported in the condition instead, so that it does not block the connection.
 		detectVersion(cl, observed, &plan)
-		refuse(plan.Wait.Reason, plan.Wait.Message)
-		if !plan.Wait.Blocked {
+		plan.Conditions[0] = kit.Reporting(names.ConditionCephImageAccepted, plan.Wait.Problems()...)
+		if !plan.Wait.NeedsPerson() {
 			plan.Conditions[0].Status = metav1.ConditionUnknown
 		}
 		plan.Wait = nil
 
 	case !verdict.OK():
-		refuse(kit.ReasonInvalidSpec, "spec.cephVersion.image: "+verdict.Refusal)
+		refuse("spec.cephVersion.image: " + verdict.Refusal)
 	case !provider.AtLeast(release.V(detected.Major, detected.Minor, detected.Patch)):
-		refuse(kit.ReasonInvalidSpec, fmt.Sprintf("spec.cephVersion.image: Ceph %s is newer than the provider's %s; upgrade the provider first", detected, provider))
+		refuse(fmt.Sprintf("spec.cephVersion.image: Ceph %s is newer than the provider's %s; upgrade the provider first", detected, provider))
 	default:
 		next.Status.CephVersion = &cephv1.ClusterVersion{Image: pods.DesiredImage(cl), Version: detected.Label()}
 	}

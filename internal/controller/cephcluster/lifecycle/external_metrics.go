@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -15,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	daemonspec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -66,16 +66,18 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 		}
 	}
 
-	configured := kit.Condition{Type: names.ConditionExternalMetricsConfigured}
+	var problems []cephv1.Problem
 	monitor := observed.Provider.Monitor
 	err := observed.Provider.MonitorErr
 
 	switch {
-	case spec.Enabled && (err != nil || !monitor.Installed):
-		configured.Status = metav1.ConditionFalse
-		configured.Reason = "NoServiceMonitors"
-		missingCRD := cephv1.WithHint("the ServiceMonitor CRD is not installed", "install the Prometheus operator, or set the field to false")
-		configured.Message = "spec.monitoring.enabled: " + cmp.Or(err, errors.New(missingCRD)).Error()
+	case spec.Enabled && err != nil:
+		problems = append(problems, cephv1.Problem{Reason: "NoServiceMonitors", Message: "spec.monitoring.enabled: " + err.Error()})
+	case spec.Enabled && !monitor.Installed:
+		problems = append(problems, cephv1.Problem{
+			Reason: "NoServiceMonitors", Message: "spec.monitoring.enabled: the ServiceMonitor CRD is not installed",
+			Remedy: advice.Do("install the Prometheus operator, or set the field to false"),
+		})
 	case spec.Enabled || monitor.Ours: // with monitoring disabled, only the operator's own ServiceMonitor is deleted
 		monitorLabels := cl.Spec.Labels.ForDaemon(cephv1.KeyMonitoring)
 		applyIfEnabled(daemonspec.ServiceMonitor(observed.Cluster, daemonspec.MgrMonitor, metricsPort, spec.Interval, monitorLabels))
@@ -86,14 +88,13 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 		addr, _ := netip.ParseAddr(endpoint.IP)
 		routable := addr.IsGlobalUnicast() && addr.Zone() == "" && !addr.Is4In6()
 		if !routable {
-			configured.Status = metav1.ConditionFalse
-			configured.Reason = kit.ReasonInvalidSpec
-			configured.Message = fmt.Sprintf("spec.monitoring.externalMgrEndpoints[%d].ip: %q is not a routable IP address", i, endpoint.IP)
+			message := fmt.Sprintf("spec.monitoring.externalMgrEndpoints[%d].ip: %q is not a routable IP address", i, endpoint.IP)
+			problems = append(problems, cephv1.Problem{Reason: kit.ReasonInvalidSpec, Message: message})
 		} else if !slices.Contains(addrs, addr) {
 			addrs = append(addrs, addr)
 		}
 	}
-	plan.Conditions = []kit.Condition{configured}
+	plan.Conditions = []kit.Condition{kit.Reporting(names.ConditionExternalMetricsConfigured, problems...)}
 
 	applyIfEnabled(&corev1.Service{ObjectMeta: meta(metricsService), Spec: corev1.ServiceSpec{
 		Ports: []corev1.ServicePort{{Name: metricsPort, Port: cephv1.DefaultMetricsPort, Protocol: corev1.ProtocolTCP}},

@@ -9,12 +9,12 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -109,8 +109,8 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, version release.Ver
 	id := observed.Stored.Identity
 	if why := identityMismatch(cl, id.FSID); why != "" {
 		plan.Await(&kit.Wait{
-			Reason: "IdentityMismatch", Blocked: true, Message: why + "; its keys will not be distributed to the daemons",
-			Hint: "restore the correct Secret " + identity.Secret, For: time.Minute,
+			Reason: "IdentityMismatch", Severity: cephv1.Blocked, Message: why + "; its keys will not be distributed to the daemons",
+			Remedy: advice.Do("restore the correct Secret " + identity.Secret), For: time.Minute,
 		})
 		return
 	}
@@ -126,15 +126,15 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, version release.Ver
 
 	*plan = kit.Join(*plan, planMonPVCs(cl, observed))
 
-	// A condition without a status is removed.
-	deleted := kit.Condition{Type: names.ConditionIdentityDeleted}
+	var deleted []cephv1.Problem
 	if observed.Stored.Deleted {
-		deleted.Status = metav1.ConditionTrue
-		deleted.Reason = "HeldByFinalizer"
-		deleted.Message = "Secret " + identity.Secret + " has been deleted, and a terminating namespace, a quota, a policy or another finalizer " +
-			"prevents its recreation. Back it up, because the cluster's data is unusable without it; see " + names.DocsURL + "operations/mons.md"
+		deleted = append(deleted, cephv1.Problem{
+			Reason:  "HeldByFinalizer",
+			Message: "Secret " + identity.Secret + " has been deleted, and a terminating namespace, a quota, a policy or another finalizer prevents its recreation",
+			Remedy:  advice.Do("back it up, because the cluster's data is unusable without it").Guide(deletedGuide),
+		})
 	}
-	plan.Conditions = append(plan.Conditions, deleted)
+	plan.Conditions = append(plan.Conditions, kit.Reporting(names.ConditionIdentityDeleted, deleted...))
 
 	// An adopted Secret lacks the finalizer. Kubernetes would refuse to add it to a Secret that is being deleted.
 	if !observed.Stored.Protected && !observed.Stored.Deleted {
@@ -156,9 +156,10 @@ func planBootstrap(cl *cephv1.CephCluster, observed Observed, version release.Ve
 	ok, why := observed.Traces.CanBootstrap()
 	if !ok {
 		plan.Await(&kit.Wait{
-			Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
-			Hint: "restore the Secret from a backup; without one, scale the mons' Deployments to 0 and run kubectl castellan -n " + cl.Namespace + " restore; " +
-				"only if its data is not needed, remove what is left of the old cluster",
+			Reason: "IdentityLost", Severity: cephv1.Blocked, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
+			Remedy: advice.Do("restore the Secret from a backup").
+				Then("without one, scale the mons' Deployments to 0, and restore the cluster from its disks").Plugin(cl.Namespace, "restore").
+				Then("only if its data is not needed, remove what is left of the old cluster"),
 			For: time.Minute,
 		})
 		return

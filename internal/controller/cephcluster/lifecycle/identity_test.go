@@ -62,7 +62,7 @@ func TestIdentityMismatchBlocksCleanup(t *testing.T) {
 			if got := plan.Wait != nil && plan.Wait.Reason == "IdentityMismatch"; got != c.wantBlocked {
 				t.Errorf("plan = %s, want IdentityMismatch: %t", plan, c.wantBlocked)
 			}
-			if c.wantBlocked && (len(plan.Apply)+len(plan.Do)+len(plan.Create)+len(plan.Delete) > 0 || !plan.Wait.Blocked || !strings.Contains(plan.Wait.Message, otherFSID)) {
+			if c.wantBlocked && (len(plan.Apply)+len(plan.Do)+len(plan.Create)+len(plan.Delete) > 0 || !plan.Wait.NeedsPerson() || !strings.Contains(plan.Wait.Message, otherFSID)) {
 				t.Errorf("plan = %s, want only a blocked wait that names %s", plan, otherFSID)
 			}
 		})

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -86,7 +86,7 @@ func (c *Controller) observeMonPVCs(ctx context.Context, cl *cephv1.CephCluster,
 // planMonPVCs protects the PVCs of the cluster's mons, lets the deleted ones go that are spare, and reports the deleted PVCs
 // of mons that are still in the cluster.
 func planMonPVCs(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
-	var deleted []string
+	var deleted []cephv1.Problem
 	for _, id := range slices.Sorted(maps.Keys(observed.MonPVCs)) {
 		pvc := observed.MonPVCs[id]
 		if slices.Contains(observed.SpareMons, id) {
@@ -97,7 +97,11 @@ func planMonPVCs(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 		case observed.Stored.List.NeverJoined(id):
 			continue
 		case pvc.DeletionTimestamp != nil:
-			deleted = append(deleted, pvc.Name)
+			move := advice.Do("before any mon restarts, move mon %s", id).Plugin(cl.Namespace, "mons move %s", id)
+			problem := pvcguard.Report([]string{pvc.Name}, move)
+			problem.Reason = "HeldByFinalizer"
+			deleted = append(deleted, problem)
+			plan.Next = 10 * time.Second // a change of the quorum causes no event
 		case pvcguard.Unprotected(pvc):
 			protect := pvcguard.Protect(pvc)
 			protect.To.SetLabels(labels.Merge(pvc.Labels, labels.Set{names.OwnedLabel: "true"})) // brings the PVC into the cache
@@ -105,15 +109,7 @@ func planMonPVCs(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 		}
 	}
 
-	condition := kit.Condition{Type: names.ConditionMonPVCDeleted}
-	if len(deleted) > 0 {
-		condition.Status = metav1.ConditionTrue
-		condition.Reason = "HeldByFinalizer"
-		condition.Message, condition.Hint = pvcguard.Report(deleted,
-			"before any mon restarts, move each of these mons with kubectl castellan -n "+cl.Namespace+" mons move ID")
-		plan.Next = 10 * time.Second // a change of the quorum causes no event
-	}
-	plan.Conditions = []kit.Condition{condition}
+	plan.Conditions = []kit.Condition{kit.Reporting(names.ConditionMonPVCDeleted, deleted...)}
 	return plan
 }
 

@@ -1,8 +1,8 @@
 package lifecycle
 
 import (
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -10,10 +10,11 @@ import (
 
 // releaseOldCondition returns the condition that warns of a release without maintenance.
 func releaseOldCondition(v release.Version) kit.Condition {
-	c := kit.Condition{Type: names.ConditionCephReleaseOld, Message: release.Outdated(v)}
-	if c.Message != "" {
-		c.Status = metav1.ConditionTrue
-		c.Reason = "EndOfLife"
+	warning := release.Outdated(v)
+	if warning == "" {
+		return kit.Reporting(names.ConditionCephReleaseOld)
 	}
-	return c
+	return kit.Reporting(names.ConditionCephReleaseOld, cephv1.Problem{
+		Reason: "EndOfLife", Severity: cephv1.Warning, Message: warning, Remedy: advice.See("operations/upgrading.md"),
+	})
 }

@@ -17,6 +17,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/internal/endpoints"
@@ -330,12 +331,9 @@ func releaseRetained(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 		// The object is terminating, so removing the finalizer would lose it.
 		plan.Do = append(plan.Do, kit.Confirmed{Check: NamespaceTerminating{Object: obj}, Then: release})
-		plan.Conditions = []kit.Condition{{
-			Type:    names.ConditionDeletionIsBlocked,
-			Status:  metav1.ConditionTrue,
-			Reason:  reasonRetainedDeleted,
-			Message: kit.Name(obj) + " is being deleted, either directly or with its namespace",
-		}}
+		plan.Conditions = []kit.Condition{kit.Reporting(names.ConditionDeletionIsBlocked, cephv1.Problem{
+			Reason: reasonRetainedDeleted, Severity: cephv1.Waiting, Message: kit.Name(obj) + " is being deleted, either directly or with its namespace",
+		})}
 	}
 
 	if len(retained) > 0 {
@@ -347,7 +345,10 @@ func releaseRetained(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return plan
 }
 
-const reasonRetainedDeleted = "RetainedObjectDeleted"
+const (
+	reasonRetainedDeleted = "RetainedObjectDeleted"
+	deletedGuide          = "operations/mons.md#the-secret-or-configmap-was-deleted"
+)
 
 // NamespaceTerminating checks that a terminating object is being deleted with its namespace.
 // Otherwise it was deleted individually, and removing the finalizer would lose it.
@@ -376,9 +377,10 @@ func confirmNamespaceTerminating(ctx context.Context, check NamespaceTerminating
 
 	name := kit.Name(check.Object)
 	return &kit.Wait{
-		Reason: reasonRetainedDeleted, Blocked: true, For: time.Minute, Object: name,
+		Reason: reasonRetainedDeleted, Severity: cephv1.Blocked, For: time.Minute, Subject: name,
 		Message: name + " has been deleted, and only its finalizer keeps it; the cluster's data is unusable without it",
-		Hint:    "back it up and recreate it (see " + names.DocsURL + "operations/mons.md), or set spec.cleanupPolicy.confirmation to destroy the data",
+		Remedy: advice.Do("back it up and recreate it").Guide(deletedGuide).
+			Then("only to destroy all of the cluster's data, set spec.cleanupPolicy.confirmation"),
 	}, nil
 }
 

@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
@@ -408,12 +409,9 @@ type KeysOpenOSDs struct{}
 // String implements kit.Check.
 func (KeysOpenOSDs) String() string { return "the encrypted OSDs could start again" }
 
-// delayDeletion returns a plan that waits and sets the DeletionIsBlocked condition. wait.Blocked means that the user must act.
+// delayDeletion returns a plan that waits and sets the DeletionIsBlocked condition.
 func delayDeletion(wait kit.Wait) kit.Plan {
-	return kit.Plan{
-		Wait:       &wait,
-		Conditions: []kit.Condition{{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionTrue, Reason: wait.Reason, Message: wait.Message}},
-	}
+	return kit.Plan{Wait: &wait, Conditions: []kit.Condition{kit.Reporting(names.ConditionDeletionIsBlocked, wait.Problems()...)}}
 }
 
 // finishDeletion deletes leftovers and leaves owned objects to garbage collection. Retained
@@ -490,28 +488,28 @@ func checkFSID(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) (
 	fsid := observed.Cluster.FSID
 	if fsid == "" {
 		return delayDeletion(kit.Wait{
-			Reason: "IdentityLost", Blocked: true, For: blockedRequeue,
+			Reason: "IdentityLost", Severity: cephv1.Blocked, For: blockedRequeue,
 			Message: "the cluster's fsid is unknown, so disk ownership cannot be verified on these hosts: " + kit.Few(hosts.Names()),
-			Hint:    "restore Secret " + identity.Secret + " from a backup, or remove spec.cleanupPolicy.confirmation",
+			Remedy:  advice.Do("restore Secret " + identity.Secret + " from a backup, or remove spec.cleanupPolicy.confirmation"),
 		}), true
 	}
 
 	// The Secret may have been replaced with that of another cluster, so its fsid is compared with the status and the stored host list.
-	hint := "restore the correct Secret " + identity.Secret + ", or remove spec.cleanupPolicy.confirmation"
+	remedy := advice.Do("restore the correct Secret " + identity.Secret + ", or remove spec.cleanupPolicy.confirmation")
 	if mismatch := identityMismatch(cl, fsid); mismatch != "" {
 		return delayDeletion(kit.Wait{
-			Reason: "IdentityMismatch", Blocked: true, For: blockedRequeue,
+			Reason: "IdentityMismatch", Severity: cephv1.Blocked, For: blockedRequeue,
 			Message: mismatch + ": refusing to wipe disks that may belong to another cluster",
-			Hint:    hint,
+			Remedy:  remedy,
 		}), true
 	}
 	if stored := observed.Deletion.StoredFSID; stored != "" && stored != fsid {
 		message := fmt.Sprintf("Secret %s names the cluster %s, and when the cleanup began it was %s: "+
 			"refusing to wipe disks that may belong to another cluster", identity.Secret, fsid, stored)
 		return delayDeletion(kit.Wait{
-			Reason: "IdentityMismatch", Blocked: true, For: blockedRequeue,
+			Reason: "IdentityMismatch", Severity: cephv1.Blocked, For: blockedRequeue,
 			Message: message,
-			Hint:    hint,
+			Remedy:  remedy,
 		}), true
 	}
 
@@ -586,11 +584,10 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 	message := "the daemons of the cluster are being stopped"
 
 	// A pod on a node that is not ready may still be running, and only the user can find out whether it is.
-	stuck := slices.ContainsFunc(running, func(p remainingPod) bool { return p.obstacle != "" })
-	var hints []string
-	if stuck {
-		hints = append(hints, "bring the node back, force-delete its pods once the machine is confirmed off, or list the host in the annotation "+
-			names.SkipCleanupAnnotation+" of this object")
+	var remedy advice.Remedy
+	if slices.ContainsFunc(running, func(p remainingPod) bool { return p.obstacle != "" }) {
+		remedy = remedy.Then("bring the node back, force-delete its pods once the machine is confirmed off, or list the host in the annotation " +
+			names.SkipCleanupAnnotation + " of this object")
 	}
 
 	// The do-not-reconcile label keeps the operator from deleting a workload, so the user has to remove it.
@@ -601,8 +598,7 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 		}
 	}
 	if len(fenced) > 0 {
-		stuck = true
-		hints = append(hints, "remove the label "+names.DoNotReconcileLabel)
+		remedy = remedy.Then("remove the label " + names.DoNotReconcileLabel)
 	}
 
 	var remaining []string
@@ -614,17 +610,17 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 		message += "; remaining: " + kit.Few(remaining)
 	}
 
-	plan := delayDeletion(kit.Wait{
-		Reason: "StoppingDaemons", Blocked: stuck, For: 2 * time.Second,
-		Message: message,
-		Hint:    strings.Join(hints, "; "),
-	})
+	wait := kit.Wait{Reason: "StoppingDaemons", Message: message, Remedy: remedy, For: 2 * time.Second}
+	if len(remedy) > 0 {
+		wait.Severity = cephv1.Blocked
+	}
+	plan := delayDeletion(wait)
 	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
 		plan.Delete = append(plan.Delete, jobs.Ref(deletion.Jobs[name]))
 	}
 
 	// Without mons and OSDs, a gateway cannot shut down and uses up its grace period of two minutes.
-	gatewaysFirst := !stuck && slices.ContainsFunc(running, func(p remainingPod) bool { return p.gateway })
+	gatewaysFirst := !wait.NeedsPerson() && slices.ContainsFunc(running, func(p remainingPod) bool { return p.gateway })
 	for _, workload := range deletion.Workloads {
 		waitsForGateways := gatewaysFirst && !isGateway(workload)
 		if workload.GetDeletionTimestamp() == nil && !waitsForGateways {
@@ -736,8 +732,7 @@ func finishCleanup(cl *cephv1.CephCluster, observed Observed, wiped cleanup.Host
 		plan = delayDeletion(kit.Wait{
 			Reason: "DeletingKeys", For: 2 * time.Second,
 			Message: "the encryption keys are being deleted: " + kit.Few(keys),
-			Hint: "see status.components.encryption; to leave a key behind, remove the annotation " +
-				names.DiscardKeyAnnotation + " from its Secret",
+			Remedy:  advice.Do("to leave a key behind, remove the annotation " + names.DiscardKeyAnnotation + " from its Secret"),
 		})
 	} else {
 		plan = finishDeletion(cl, observed)
@@ -770,9 +765,9 @@ func reportCleanup(busy, failing []string, hosts int) kit.Plan {
 		message += fmt.Sprintf("; %d are being cleaned: %s", len(busy), kit.Few(busy))
 	}
 	return delayDeletion(kit.Wait{
-		Reason: "HostCleanupFailed", Blocked: true, For: blockedRequeue,
+		Reason: "HostCleanupFailed", Severity: cephv1.Blocked, For: blockedRequeue,
 		Message: message,
-		Hint: "cleanup will be retried; to skip a permanently lost host, list it in the annotation " +
-			names.SkipCleanupAnnotation + " of this object, which leaves its data in place",
+		Remedy: advice.Do("to skip a permanently lost host, list it in the annotation " +
+			names.SkipCleanupAnnotation + " of this object, which leaves its data in place"),
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
@@ -185,9 +186,9 @@ func refuseVersion(cl *cephv1.CephCluster, observed Observed, from, to release.V
 	isDowngrade := !to.CanFollow(from) && release.Change(from, to, allowUnsupported).OK()
 	if isDowngrade && len(observed.Running) == 0 && len(observed.MonVersions) > 0 {
 		plan.Await(&kit.Wait{
-			Reason: rollout.ReasonHealth, Blocked: true, For: 15 * time.Second,
+			Reason: rollout.ReasonHealth, Severity: cephv1.Blocked, For: 15 * time.Second,
 			Message: fmt.Sprintf("spec.cephVersion.image: Ceph cannot be downgraded from %s to %s while the mons are unreachable", from, to),
-			Hint:    fmt.Sprintf("restore the quorum or, if one of the mons has never run Ceph %s, set spec.cephVersion.allowUnsupported", from),
+			Remedy:  advice.Do("restore the quorum or, if one of the mons has never run Ceph %s, set spec.cephVersion.allowUnsupported", from.String()),
 		})
 		return
 	}
@@ -215,8 +216,11 @@ func healthGate(cl *cephv1.CephCluster, observed Observed, accepted, detected re
 	}
 
 	if observed.Health.Status == "" {
-		return &kit.Wait{Reason: rollout.ReasonHealth, Message: "the Ceph upgrade is blocked while the mons are unreachable", Blocked: true, For: 15 * time.Second,
-			Hint: "restore the quorum, or set spec.skipUpgradeChecks"}
+		return &kit.Wait{
+			Reason: rollout.ReasonHealth, Severity: cephv1.Blocked, For: 15 * time.Second,
+			Message: "the Ceph upgrade is blocked while the mons are unreachable",
+			Remedy:  advice.Do("restore the quorum, or set spec.skipUpgradeChecks"),
+		}
 	}
 	return rollout.HealthGate(names.Mon, observed.Health)
 }

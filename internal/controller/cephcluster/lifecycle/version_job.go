@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
@@ -32,11 +33,12 @@ func detectVersion(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 	plan.Delete = append(plan.Delete, next.Delete...)
 
 	image := pods.DesiredImage(cl)
-	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + names.VersionJob, For: next.Next}
-	if problem := cmp.Or(observed.JobStatus.Problem, observed.JobStatus.Failure); problem != "" {
-		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, problem)
-		wait.Hint = cmp.Or(cephv1.HintOf(observed.JobStatus.Problem), "check spec.cephVersion.image")
-		wait.Blocked = true
+	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Subject: "Job " + names.VersionJob, For: next.Next}
+	if status := observed.JobStatus; status.Problem != nil || status.Failure != "" {
+		wait.Message = "the Ceph version of " + image + " cannot be found"
+		wait.Severity = cephv1.Blocked
+		wait.Remedy = advice.Do("check spec.cephVersion.image")
+		wait.Problem = wait.Because(cmp.Or(status.Problem, &cephv1.Problem{Message: status.Failure}))
 	}
 	plan.Await(wait)
 }

@@ -10,7 +10,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
@@ -74,7 +77,7 @@ type checks struct {
 
 	// results holds the outcomes by check name, and problems describes those that have failed.
 	results  map[string]network.Result
-	problems []string
+	problems []cephv1.Problem
 	// keep says which of the existing pods are still needed, and create lists the pods to start.
 	keep   map[string]bool
 	create []kit.Object
@@ -119,7 +122,7 @@ func (c *checks) run(test check) (found netcheck.Addresses) {
 			break
 		}
 		if !ended {
-			outcome.Problem = "cannot be checked: " + cmp.Or(diagnose.Pod(pod), c.stuck[podName], "pod "+podName+" has not started")
+			outcome.Problem = "cannot be checked: " + cmp.Or(podFailure(pod), c.stuck[podName], "pod "+podName+" has not started")
 		}
 
 		hasResult = true
@@ -132,27 +135,33 @@ func (c *checks) run(test check) (found netcheck.Addresses) {
 	}
 
 	if hasResult {
-		c.record(test.name, result)
+		c.record(test.name, result, nil)
 	} else {
 		c.running++
 	}
 	return found
 }
 
-func (c *checks) record(name string, r network.Result) {
+// record keeps the outcome of a check. remedy applies if the check has failed, and may be nil.
+func (c *checks) record(name string, r network.Result, remedy advice.Remedy) {
 	c.results[name] = r
 	if r.Problem != "" {
-		c.problems = append(c.problems, name+" "+r.Problem)
+		c.problems = append(c.problems, cephv1.Problem{Message: name + " " + r.Problem, Remedy: remedy})
 	}
 }
 
 // passed reports whether all checks so far have passed.
 func (c *checks) passed() bool { return c.running+len(c.problems) == 0 }
 
+// podFailure returns why a pod does not run, or "". The status controller reports the remedy.
+func podFailure(pod *corev1.Pod) string {
+	return ptr.Deref(diagnose.Pod(pod), cephv1.Problem{}).Message
+}
+
 // podResult returns a pod's result, if it has one.
 func podResult(pod *corev1.Pod) (result netcheck.Result, ended bool) {
 	if pod.Status.Phase == corev1.PodFailed {
-		return netcheck.Result{Problem: "cannot be checked: " + cmp.Or(diagnose.Pod(pod), "pod "+pod.Name+" has failed")}, true
+		return netcheck.Result{Problem: "cannot be checked: " + cmp.Or(podFailure(pod), "pod "+pod.Name+" has failed")}, true
 	}
 
 	output := jobs.Output(pod)

@@ -8,7 +8,6 @@ package networks
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
@@ -23,6 +22,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -44,7 +44,9 @@ const (
 	queryTimeout = 5 * time.Second
 )
 
-const guide = "see " + names.DocsURL + "guides/networking.md"
+const guide = "guides/networking.md"
+
+var restoreQuorum = advice.Do("restore the quorum")
 
 // Net is the network as the operator's own pod sees it.
 type Net interface {
@@ -227,23 +229,39 @@ func (*controller) Plan(cl *cephv1.CephCluster, observed *state) kit.Plan {
 // checkWait returns the wait for checks that have failed or are still running, or nil. For a network that is already
 // accepted, only failures are reported.
 func (s *state) checkWait(cl *cephv1.CephCluster) *kit.Wait {
-	problems := kit.FewOf(s.checks.problems, "; ")
+	var problems []cephv1.Problem
+	for _, failed := range s.checks.problems {
+		problems = append(problems, s.describeFailure(cl, failed))
+	}
+
 	switch {
-	case len(s.checks.problems) > 0 && s.changing:
-		return refusal(cl, "NetworkCheckFailed", problems, guide)
-	case len(s.checks.problems) > 0:
-		return &kit.Wait{Reason: network.ReasonUnreachable, Message: problems, Blocked: true, For: pollBlocked,
-			Hint: "to mount volumes, a node needs an address on the public network, a route to the daemons and a route back; " + guide}
+	case len(problems) > 0:
+		return &kit.Wait{Problem: problems[0], Others: problems[1:], For: pollBlocked}
 	case s.checks.running > 0 && s.changing:
 		return &kit.Wait{Reason: "CheckingNetwork", Message: "spec.network is being checked by the pods with app=" + network.CheckApp, For: pollRunning}
 	}
 	return nil
 }
 
+// describeFailure adds to a failed check what it holds up: a change of the network, or mounts on the accepted network.
+func (s *state) describeFailure(cl *cephv1.CephCluster, failed cephv1.Problem) cephv1.Problem {
+	remedy := advice.Remedy(failed.Remedy)
+	if s.changing {
+		return refusal(cl, "NetworkCheckFailed", failed.Message, remedy.Guide(guide)).Problem
+	}
+
+	routes := advice.Do("to mount volumes, a node needs an address on the public network, a route to the daemons and a route back").Guide(guide)
+	return cephv1.Problem{Reason: network.ReasonUnreachable, Severity: cephv1.Blocked, Remedy: routes}.Because(&failed)
+}
+
 // refusal explains why a change is not applied, and how to apply it regardless.
-func refusal(cl *cephv1.CephCluster, reason, problem, remedy string) *kit.Wait {
-	return &kit.Wait{Reason: reason, Message: "spec.network is not applied: " + problem, Blocked: true, For: pollBlocked,
-		Hint: fmt.Sprintf("%s; to apply it anyway, annotate the CephCluster with %s=%d", remedy, names.SkipNetworkCheckAnnotation, cl.Generation)}
+func refusal(cl *cephv1.CephCluster, reason, problem string, remedy advice.Remedy) *kit.Wait {
+	return &kit.Wait{
+		Reason: reason, Severity: cephv1.Blocked, For: pollBlocked,
+		Message: "spec.network is not applied: " + problem,
+		Remedy: remedy.Then("to apply it anyway, skip the checks").
+			Kubectl(cl.Namespace, "annotate cephcluster %s --overwrite %s=%d", cl.Name, names.SkipNetworkCheckAnnotation, cl.Generation),
+	}
 }
 
 // Teardown implements kit.Controller. All objects are garbage-collected with their owners.

@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/endpoints"
@@ -78,9 +79,11 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 	if meta.IsNoMatchError(err) {
 		err = nil
 		if cl.Spec.Network.MultiClusterService.Enabled {
-			observed.blockers = append(observed.blockers, kit.Wait{Reason: "ServiceExportNotInstalled", Blocked: true, For: pollBlocked,
-				Message: "spec.network.multiClusterService: the kind ServiceExport of " +
-					exportAPI + " is not installed", Hint: "install an implementation such as Submariner"})
+			observed.blockers = append(observed.blockers, kit.Wait{
+				Reason: "ServiceExportNotInstalled", Severity: cephv1.Blocked, For: pollBlocked,
+				Message: "spec.network.multiClusterService: the kind ServiceExport of " + exportAPI + " is not installed",
+				Remedy:  advice.Do("install an implementation such as Submariner"),
+			})
 		}
 	}
 	err = cmp.Or(err, c.findServicesToExport(ctx, cl, observed, enabled))
@@ -121,7 +124,7 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 	if len(unresolved) > 0 {
 		observed.blockers = append(observed.blockers, kit.Wait{
 			Reason: "ExportNotResolved", Message: "waiting for the DNS records " + kit.Few(unresolved), For: pollRunning,
-			Hint: "check spec.network.multiClusterService.clusterID and the status of the ServiceExports",
+			Remedy: advice.Do("check spec.network.multiClusterService.clusterID and the status of the ServiceExports"),
 		})
 	} else if trial {
 		return c.tryExports(ctx, cl, observed)
@@ -150,7 +153,7 @@ func (c *controller) tryExports(ctx context.Context, cl *cephv1.CephCluster, obs
 	for _, node := range nodes.clients {
 		observed.checks.run(check{name: "client node " + node.Name, node: node.Name, from: from, targets: targets, input: fmt.Sprint(targets)})
 	}
-	c.tryOperator(ctx, &observed.checks, targets, "check spec.network.multiClusterService")
+	c.tryOperator(ctx, &observed.checks, targets, advice.Do("check spec.network.multiClusterService"))
 	return nil
 }
 

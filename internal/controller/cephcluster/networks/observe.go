@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -90,12 +91,12 @@ func (c *controller) evaluateChecks(ctx context.Context, cl *cephv1.CephCluster,
 	for _, daemon := range public {
 		targets = append(targets, daemon.target(daemon.public))
 	}
-	c.tryOperator(ctx, run, targets, "set useOperatorHostNetwork or attach its pod, because it manages pools and buckets through the OSDs")
+	c.tryOperator(ctx, run, targets, advice.Do("set useOperatorHostNetwork or attach its pod, because it manages pools and buckets through the OSDs"))
 	return nil
 }
 
 // tryOperator checks the operator's own routes.
-func (c *controller) tryOperator(ctx context.Context, run *checks, targets []netcheck.Target, remedy string) {
+func (c *controller) tryOperator(ctx context.Context, run *checks, targets []netcheck.Target, remedy advice.Remedy) {
 	if len(targets) == 0 {
 		return
 	}
@@ -104,10 +105,7 @@ func (c *controller) tryOperator(ctx context.Context, run *checks, targets []net
 		return c.net.Reach(ctx, targets), nil
 	})
 
-	if problem != "" {
-		problem = cephv1.WithHint(problem, remedy)
-	}
-	run.record("the operator", network.Result{Problem: problem})
+	run.record("the operator", network.Result{Problem: problem}, remedy)
 }
 
 // maxEventReads bounds the live reads of one reconcile.
@@ -181,13 +179,13 @@ func (c *controller) readAttachmentDefinitions(ctx context.Context, cl *cephv1.C
 		})
 
 		missing := kit.Wait{
-			Reason: network.ReasonNoAttachment, Blocked: true, For: pollBlocked,
-			Hint:    "create it or correct the selector; no daemon can start without it",
+			Reason: network.ReasonNoAttachment, Severity: cephv1.Blocked, For: pollBlocked,
+			Remedy:  advice.Do("create it or correct the selector; no daemon can start without it"),
 			Message: fmt.Sprintf("spec.network.selectors.%s: NetworkAttachmentDefinition %s does not exist", networkType, key),
 		}
 		switch {
 		case meta.IsNoMatchError(err):
-			missing.Hint = "its kind is unknown; install Multus"
+			missing.Remedy = advice.Do("its kind is unknown; install Multus")
 			observed.blockers = append(observed.blockers, missing)
 		case apierrors.IsNotFound(err):
 			observed.blockers = append(observed.blockers, missing)
@@ -277,7 +275,8 @@ func (c *controller) readTopology(ctx context.Context, cl *cephv1.CephCluster, o
 	// Without a pending change, an unreachable Ceph is left to the status controller, and the last results stand.
 	found.osds, err = runningOSDs(ctx, observed.cluster.Ceph, osdNodes)
 	if err != nil && observed.changing {
-		observed.blockers = append(observed.blockers, *refusal(cl, "MonsNotReady", "the addresses of the OSDs cannot be read: "+err.Error(), "restore the quorum"))
+		message := "the addresses of the OSDs cannot be read: " + err.Error()
+		observed.blockers = append(observed.blockers, *refusal(cl, "MonsNotReady", message, restoreQuorum))
 	}
 	return found, nil
 }
@@ -317,11 +316,11 @@ func (c *controller) blockEncryptionForMsgr1Clients(ctx context.Context, cl *cep
 	clients, count, err := msgr1Clients(ctx, cephmon.New(observed.cluster.Ceph))
 	switch {
 	case err != nil:
-		observed.blockers = append(observed.blockers, *refusal(cl, "MonsNotReady", field+"the clients cannot be listed: "+err.Error(), "restore the quorum"))
+		observed.blockers = append(observed.blockers, *refusal(cl, "MonsNotReady", field+"the clients cannot be listed: "+err.Error(), restoreQuorum))
 	case count > 0:
 		observed.blockers = append(observed.blockers, *refusal(cl, "ClientsUseMsgr1",
 			fmt.Sprintf(field+"%d connections use msgr1, which cannot be encrypted: %s", count, kit.Few(clients)),
-			"new mounts already use msgr2, so drain these nodes one by one"))
+			advice.Do("new mounts already use msgr2, so drain these nodes one by one")))
 	}
 	return nil
 }
@@ -348,7 +347,7 @@ func (c *controller) blockDualStackForKernelMounts(ctx context.Context, cl *ceph
 	if len(pvs) > 0 {
 		observed.blockers = append(observed.blockers, *refusal(cl, "KernelMounts",
 			"spec.network.dualStack: the kernel's clients reject daemons with two addresses, so I/O would hang on these PersistentVolumes: "+kit.Few(pvs),
-			"remove dualStack, which dual-stack nodes do not need"))
+			advice.Do("remove dualStack, which dual-stack nodes do not need")))
 	}
 	return nil
 }

@@ -1,14 +1,16 @@
 package status
 
 import (
-	"strings"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -25,12 +27,49 @@ const (
 	optional
 )
 
+// reports is what the other controllers have stored in the status.
+type reports struct {
+	components []component
+	// degrading holds the problems of the conditions that degrade the cluster.
+	degrading []cephv1.Problem
+	// stop holds the progress of a stop or a start.
+	stop []cephv1.Problem
+}
+
+func reportsOf(cl *cephv1.CephCluster) reports {
+	stored := storedProblems(cl)
+	reported := reports{components: components(cl, stored), stop: stored[names.ConditionStopped]}
+
+	// The status of a condition decides, because a condition that is in order may still have problems: its work in progress.
+	for _, conditionType := range names.Degrading() {
+		condition := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(conditionType))
+		if condition != nil && names.IsProblem(conditionType, metav1.ConditionStatus(condition.Status)) {
+			reported.degrading = append(reported.degrading, stored[conditionType]...)
+		}
+	}
+	return reported
+}
+
+// storedProblems returns the problems in the status by type. Each unfinished component has at least one.
+func storedProblems(cl *cephv1.CephCluster) map[string][]cephv1.Problem {
+	// kube.Problems encodes the object, so it gets only the fields that it reads.
+	status := cephv1.ClusterStatus{Problems: cl.Status.Problems, Components: cl.Status.Components, Conditions: cl.Status.Conditions}
+
+	byType := map[string][]cephv1.Problem{}
+	for _, problem := range kube.Problems(&cephv1.CephCluster{Status: status}) {
+		byType[problem.Type] = append(byType[problem.Type], problem)
+	}
+	return byType
+}
+
 // component is an entry of status.components: the latest result that one of the other controllers has reported.
 type component struct {
-	// ComponentStatus supplies State, Reason, Object, Since, Updated and Text.
+	// ComponentStatus supplies State, Reason, Object, Since and Updated.
 	cephv1.ComponentStatus
-	name string
-	role role
+	// problems has at least one entry unless the component is ready. The first is the main one.
+	problems []cephv1.Problem
+	name     string
+	role     role
 	// current means that the result is about the latest generation.
 	current bool
 	// routine marks work that no edit has caused and that leaves the cluster ready, such as the device scan after a restart.
@@ -57,7 +96,7 @@ func roleOf(cl *cephv1.CephCluster, name string) (role, bool) {
 }
 
 // components returns the results of the other controllers, in the order of names.Components.
-func components(cl *cephv1.CephCluster) []component {
+func components(cl *cephv1.CephCluster, stored map[string][]cephv1.Problem) []component {
 	var all []component
 	for _, name := range names.Components() {
 		role, applies := roleOf(cl, name)
@@ -65,14 +104,15 @@ func components(cl *cephv1.CephCluster) []component {
 			continue
 		}
 
-		entry := component{name: name, role: role}
+		entry := component{name: name, role: role, problems: stored[name]}
 		result, reported := cl.Status.Components[entry.name]
 		// Only an essential component is waited for before its first report.
 		if !reported && entry.role != essential {
 			continue
 		}
 		if !reported {
-			result = cephv1.ComponentStatus{State: cephv1.ComponentWaiting, Reason: notReported, Message: "the component " + entry.name + " has not reported yet"}
+			result = cephv1.ComponentStatus{State: cephv1.ComponentWaiting, Reason: notReported}
+			entry.problems = []cephv1.Problem{{Reason: notReported, Severity: cephv1.Waiting, Message: "the component " + name + " has not reported yet"}}
 		}
 
 		entry.ComponentStatus = result
@@ -98,30 +138,19 @@ func (c component) onlyDegrades() bool {
 	return c.Reason == mgrspec.ReasonModuleFailed
 }
 
-// finding describes the component's result for the summary conditions.
-func (c component) finding() finding {
-	return finding{reason: c.Reason, message: c.Text(), brief: c.Problem() + " (see status.components." + c.name + ")"}
-}
-
-// problem returns the finding of a component that needs a person.
-func (c component) problem(now time.Time) (finding, bool) {
+// degrades reports whether the component needs a person, or has made no progress for a long time. The reason is
+// kit.ReasonStalled in the latter case.
+func (c component) degrades(now time.Time) (reason string, degrades bool) {
 	// After a start, the component may still report the stop.
 	if c.ready() || c.Reason == downtime.ReasonStopped {
-		return finding{}, false
+		return "", false
 	}
 
-	found := c.finding()
 	needsPerson := c.State == cephv1.ComponentBlocked || c.Reason == "RolloutPaused" || c.Reason == kit.ReasonInvalidSpec
 	if needsPerson || c.onlyDegrades() {
-		return found, true
+		return c.Reason, true
 	}
-
-	// Any other wait becomes a problem only when it has made no progress for a long time.
-	if kit.Stalled(c.Updated.Time, now) {
-		found.reason = kit.ReasonStalled
-		return found, true
-	}
-	return finding{}, false
+	return kit.ReasonStalled, kit.Stalled(c.Updated.Time, now)
 }
 
 // firstBlocking returns the first component that keeps the cluster from being ready. Even an optional component does
@@ -139,7 +168,7 @@ func firstBlocking(all []component) (component, bool) {
 }
 
 // blockers returns status.blockedBy: an entry for each unready component that is neither optional nor doing routine work.
-// Its subject is the first object that the component waits for, such as osd.5. Subjects must be unique, so a component
+// Its subject is that of the component's main problem, such as osd.5. Subjects must be unique, so a component
 // falls back to its own name if that subject is taken or if it names no object.
 func blockers(cl *cephv1.CephCluster, all []component) []cephv1.BlockedBy {
 	var out []cephv1.BlockedBy
@@ -153,13 +182,13 @@ func blockers(cl *cephv1.CephCluster, all []component) []cephv1.BlockedBy {
 			continue
 		}
 
-		subject, _, _ := strings.Cut(entry.Object, ", ")
+		subject := entry.Object
 		if subject == "" || taken[subject] {
 			subject = entry.name
 		}
 		taken[subject] = true
 
-		blocker := cephv1.BlockedBy{Subject: subject, Reason: entry.Reason, Message: entry.Text(), Since: entry.Since}
+		blocker := cephv1.BlockedBy{Subject: subject, Reason: entry.Reason, Message: kit.Describe(entry.problems...), Since: entry.Since}
 		if blocker.Since.IsZero() {
 			blocker.Since = cl.CreationTimestamp
 		}

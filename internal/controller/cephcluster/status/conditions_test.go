@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -16,20 +17,38 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
-// report sets a component or, if the name is not that of one, a condition.
-func report(cl *cephv1.CephCluster, name string, result cephv1.ComponentStatus) {
+// report sets a component or, if the name is not that of one, a condition. It stores their problem as kit does.
+func report(cl *cephv1.CephCluster, name string, result cephv1.ComponentStatus, remedy ...cephv1.Step) {
+	problem := cephv1.Problem{Type: name, Reason: result.Reason, Severity: cephv1.Severity(result.State), Message: result.Message, Remedy: remedy}
+	cl.Status.Problems = append(cl.Status.Problems, problem)
+
 	if slices.Contains(names.Components(), name) {
 		cl.Status.Components[name] = result
 		return
 	}
 	cl.Status.Conditions = append(cl.Status.Conditions, cephv1.Condition{
-		Type: cephv1.ConditionType(name), Status: "False", Reason: cephv1.ConditionReason(result.Reason), Message: result.Text(),
+		Type: cephv1.ConditionType(name), Status: "False", Reason: cephv1.ConditionReason(result.Reason), Message: problem.String(),
 	})
+}
+
+// failingPods returns a pod's problem for each message.
+func failingPods(messages ...string) (problems []cephv1.Problem) {
+	for _, message := range messages {
+		problems = append(problems, cephv1.Problem{Reason: "PodNotRunning", Severity: cephv1.Blocked, Message: message})
+	}
+	return problems
+}
+
+// plannedCondition returns the condition of a type that a reconcile sets.
+func plannedCondition(cl *cephv1.CephCluster, observed Observed, conditionType string) kit.Condition {
+	conditions := (&Controller{}).Plan(cl, observed).Conditions
+	return conditions[slices.IndexFunc(conditions, func(c kit.Condition) bool { return c.Type == conditionType })]
 }
 
 // Each case changes a ready cluster. want lists the planned conditions, followed by the reason of Degraded. A condition
@@ -105,7 +124,7 @@ func TestSummaryConditions(t *testing.T) {
 			want:   "Ready=True Progressing=False Degraded=True OSDDestroyed",
 		},
 		"pod crashes": {
-			change: func(_ *cephv1.CephCluster, o *Observed) { o.PodProblems = []string{"why"} },
+			change: func(_ *cephv1.CephCluster, o *Observed) { o.PodProblems = failingPods("why") },
 			want:   "Ready=True Progressing=False Degraded=True PodNotRunning",
 		},
 		"left by Rook": {
@@ -177,9 +196,7 @@ func TestOnlyReadyRepeatsTheRemedy(t *testing.T) {
 	const cause, remedy = "three mons need three nodes", "lower spec.mon.count"
 	for kind, reference := range map[string]string{"mon": "status.components.mon", "nodeDaemons": "status.components.nodeDaemons", "OSDsUp": "condition OSDsUp"} {
 		cl, observed := readyCluster(t)
-		result := waiting(kit.ReasonInvalidSpec, cause)
-		result.Hint = remedy
-		report(cl, kind, result)
+		report(cl, kind, waiting(kit.ReasonInvalidSpec, cause), advice.Do(remedy)...)
 		for _, c := range (&Controller{}).Plan(cl, observed).Conditions {
 			if strings.Contains(c.Message, remedy) != (c.Type == "Ready") {
 				t.Errorf("with a problem of %s, %s says %q; want the remedy only in Ready", kind, c.Type, c.Message)
@@ -188,7 +205,7 @@ func TestOnlyReadyRepeatsTheRemedy(t *testing.T) {
 				t.Errorf("Degraded says %q, want it to refer to %s", c.Message, reference)
 			}
 		}
-		if got := planned(t, cl, observed).Status.Message; got != cephv1.WithHint(cause, remedy) {
+		if got := planned(t, cl, observed).Status.Message; got != cause+" (remedy: "+remedy+")" {
 			t.Errorf("with %s False, status.message is %q", kind, got)
 		}
 	}
@@ -219,16 +236,15 @@ func TestUnreadableHealthIsUnknown(t *testing.T) {
 
 func TestDegradedStaysShort(t *testing.T) {
 	cl, observed := readyCluster(t)
-	observed.PodProblems, observed.SkippedDeployments = []string{"p1", "p2"}, []string{"d1", "d2", "d3"}
-	_, problems := assess(cl, components(cl), observed)
-	if got := listFindings(problems); !strings.HasSuffix(got, "Deployment d1, d2, d3 (remedy: remove it to resume)") {
-		t.Errorf("three findings are listed as %q, want all paused Deployments in the last one", got)
+	observed.PodProblems = failingPods("p1", "p2")
+	observed.SkippedDeployments = []string{"d1", "d2", "d3"}
+	if got := plannedCondition(cl, observed, "Degraded").Message; !strings.HasSuffix(got, "Deployment d1, d2, d3 (remedy: remove it to resume)") {
+		t.Errorf("three problems are listed as %q, want all paused Deployments in the last one", got)
 	}
 
-	observed.PodProblems = append(observed.PodProblems, "p3", "p4")
-	_, problems = assess(cl, components(cl), observed)
-	if got := listFindings(problems); !strings.HasPrefix(got, "p1; p2; p3; 2 more") {
-		t.Errorf("five findings are listed as %q, want the first three and a count", got)
+	observed.PodProblems = failingPods("p1", "p2", "p3", "p4", "p5", "p6", "p7", "p8", "p9")
+	if got := plannedCondition(cl, observed, "Degraded").Message; !strings.HasSuffix(got, "p8; also: 2 more") {
+		t.Errorf("ten problems are listed as %q, want the first eight and a count", got)
 	}
 }
 
@@ -248,7 +264,7 @@ func TestRetentionConditionsAreWritten(t *testing.T) {
 	cl, observed := readyCluster(t)
 	failing := kit.Condition{Type: names.ConditionVolumeRetentionFailing, Status: "True"}
 	observed.Retention = []kit.Condition{failing}
-	if got := (&Controller{}).Plan(cl, observed).Conditions; !slices.Contains(got, failing) {
+	if got := (&Controller{}).Plan(cl, observed).Conditions; !reflect.DeepEqual(got[0], failing) {
 		t.Errorf("conditions = %+v, want %+v among them", got, failing)
 	}
 }

@@ -22,8 +22,9 @@ func (*Controller) Teardown(cl *cephv1.CephCluster, _ Observed) kit.Plan {
 // The deletion comes first in the message and the blockers. The lifecycle component reports that deletion, so it is left
 // out of the readiness: a blocked deletion does not make the cluster unready.
 func planBeforeTeardown(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	serving := slices.DeleteFunc(components(cl), func(c component) bool { return c.name == names.ComponentLifecycle })
-	plan := planRunning(cl, serving, observed)
+	reported := reportsOf(cl)
+	reported.components = slices.DeleteFunc(reported.components, func(c component) bool { return c.name == names.ComponentLifecycle })
+	plan := planRunning(cl, reported, observed)
 	reportDeletion(cl, &plan.Status.(*cephv1.CephCluster).Status)
 	return plan
 }
@@ -32,11 +33,11 @@ func planBeforeTeardown(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 func reportDeletion(cl *cephv1.CephCluster, status *cephv1.ClusterStatus) {
 	status.Message = "the cluster is being deleted"
 
-	lifecycle := cl.Status.Components[names.ComponentLifecycle]
-	if !lifecycle.Unfinished() {
+	lifecycle := storedProblems(cl)[names.ComponentLifecycle]
+	if len(lifecycle) == 0 {
 		return
 	}
-	status.Message = lifecycle.Text()
+	status.Message = kit.Describe(lifecycle...)
 
 	blocked := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDeletionIsBlocked)
 	if blocked != nil && blocked.Status == "True" {

@@ -21,9 +21,7 @@ func reportConnection(cl *cephv1.CephCluster, status *cephv1.ClusterStatus, plan
 
 	if wait := plan.Wait; wait != nil {
 		status.State = cephv1.ClusterStateConnecting
-		connected.Status = metav1.ConditionFalse
-		connected.Reason = wait.Reason
-		connected.Message = wait.Message
+		connected = kit.Reporting(names.ConditionConnected, wait.Problems()...)
 		connecting.Status = metav1.ConditionTrue
 		connecting.Reason = string(cephv1.ClusterConnectingReason)
 		connecting.Message = kit.SeeCondition(names.ConditionConnected)

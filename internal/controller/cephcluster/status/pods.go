@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -11,11 +13,11 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
@@ -36,18 +38,20 @@ const (
 
 // diagnosisChanged matches pods and Deployments whose reason for not running has changed.
 func diagnosisChanged() predicate.Predicate {
-	diagnosis := func(obj client.Object) string {
+	diagnosis := func(obj client.Object) *cephv1.Problem {
 		switch o := obj.(type) {
 		case *corev1.Pod:
 			return diagnose.Pod(o)
 		case *appsv1.Deployment:
 			return diagnose.Deployment(o, nil)
 		}
-		return ""
+		return nil
 	}
 
-	matches := predicate.NewPredicateFuncs(func(obj client.Object) bool { return diagnosis(obj) != "" })
-	matches.UpdateFunc = func(e event.UpdateEvent) bool { return diagnosis(e.ObjectOld) != diagnosis(e.ObjectNew) }
+	matches := predicate.NewPredicateFuncs(func(obj client.Object) bool { return diagnosis(obj) != nil })
+	matches.UpdateFunc = func(e event.UpdateEvent) bool {
+		return !reflect.DeepEqual(diagnosis(e.ObjectOld), diagnosis(e.ObjectNew))
+	}
 	return matches
 }
 
@@ -64,7 +68,16 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 		}
 	}
 
-	problems := sets.New[string]()
+	// A pod and its Job may have the same diagnosis, so the problems are kept by their messages.
+	problems := map[string]cephv1.Problem{}
+	add := func(obj client.Object, problem *cephv1.Problem) {
+		if problem != nil {
+			problem.Severity = cephv1.Blocked
+			problem.Subject = subjectOf(obj)
+			problems[problem.Message] = *problem
+		}
+	}
+
 	podsOfJob := map[string][]corev1.Pod{}
 	var unexplained []client.Object // not started, and only their events can say why
 	for i := range pods.Items {
@@ -78,8 +91,8 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 			continue // it has been replaced, or is reported with its Job
 		case pod.Labels["app"] == earlier.App && pod.Status.Phase == corev1.PodRunning:
 			continue // this search fails on purpose if it finds an earlier cluster, which the lifecycle controller reports
-		case why != "":
-			problems.Insert(why)
+		case why != nil:
+			add(pod, why)
 		case withoutSandbox(pod):
 			unexplained = append(unexplained, pod)
 		}
@@ -87,7 +100,7 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 
 	for i := range deployments.Items {
 		deployment := &deployments.Items[i]
-		problems.Insert(diagnose.Deployment(deployment, nil))
+		add(deployment, diagnose.Deployment(deployment, nil))
 		// An OSD replacement sets the label too, which is no problem.
 		if kube.Skipped(deployment) && !spec.Replacing(deployment.Annotations) {
 			observed.SkippedDeployments = append(observed.SkippedDeployments, deployment.Name)
@@ -104,7 +117,7 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 		case len(podsOfJob[job.Name]) == 0:
 			unexplained = append(unexplained, job)
 		default:
-			problems.Insert(diagnose.Job(job, podsOfJob[job.Name]).String())
+			add(job, diagnose.Job(job, podsOfJob[job.Name]).AsProblem())
 		}
 	}
 
@@ -113,11 +126,23 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 		return err
 	}
 
-	// A diagnosis of "" means that there is no problem.
-	problems.Insert(c.explainFromEvents(ctx, unexplained, observed.Now)...)
-	observed.PodProblems = slices.Concat(stuck, sets.List(problems.Delete("")))
+	for _, obj := range overdue(unexplained, observed.Now) {
+		add(obj, c.explainFromEvents(ctx, obj))
+	}
+
+	byMessage := func(a, b cephv1.Problem) int { return strings.Compare(a.Message, b.Message) }
+	observed.PodProblems = slices.Concat(stuck, slices.SortedFunc(maps.Values(problems), byMessage))
 	slices.Sort(observed.SkippedDeployments)
 	return nil
+}
+
+// subjectOf returns the name of the mon, mgr or OSD that a pod or Deployment runs, and otherwise "".
+func subjectOf(obj client.Object) string {
+	daemonType := names.DaemonType(obj.GetLabels()["ceph_daemon_type"])
+	if !slices.Contains([]names.DaemonType{names.Mon, names.Mgr, names.OSD}, daemonType) {
+		return ""
+	}
+	return daemonName(obj.GetLabels())
 }
 
 // withoutSandbox reports whether the kubelet is still setting up a pod's volumes or network. Mon
@@ -129,27 +154,27 @@ func withoutSandbox(pod *corev1.Pod) bool {
 	})
 }
 
-// explainFromEvents returns, for the first few Jobs or pods, the latest warning that explains why each has not started, or "".
-func (c *Controller) explainFromEvents(ctx context.Context, objects []client.Object, now time.Time) []string {
+// overdue returns the first few Jobs or pods that should have started by now.
+func overdue(objects []client.Object, now time.Time) []client.Object {
 	objects = slices.DeleteFunc(objects, func(obj client.Object) bool {
 		return now.Sub(obj.GetCreationTimestamp().Time) < startGrace || obj.GetDeletionTimestamp() != nil
 	})
 	slices.SortFunc(objects, func(a, b client.Object) int { return strings.Compare(a.GetName(), b.GetName()) })
+	return objects[:min(len(objects), maxEventReads)]
+}
 
-	var out []string
-	for _, obj := range objects[:min(len(objects), maxEventReads)] {
-		var events corev1.EventList
-		why := ""
-		err := c.Live.List(ctx, &events, client.InNamespace(obj.GetNamespace()), client.MatchingFields{"involvedObject.uid": string(obj.GetUID())})
-		if err != nil {
-			why = fmt.Sprintf("%s has not started, and its events cannot be read: %v", kit.Name(obj), err)
-		}
-
-		slices.SortStableFunc(events.Items, func(a, b corev1.Event) int { return b.LastTimestamp.Compare(a.LastTimestamp.Time) })
-		for i := range events.Items {
-			why = cmp.Or(why, diagnose.Event(&events.Items[i], obj.GetLabels()))
-		}
-		out = append(out, why)
+// explainFromEvents returns the latest warning that explains why a Job or pod has not started, or nil.
+func (c *Controller) explainFromEvents(ctx context.Context, obj client.Object) (why *cephv1.Problem) {
+	var events corev1.EventList
+	err := c.Live.List(ctx, &events, client.InNamespace(obj.GetNamespace()), client.MatchingFields{"involvedObject.uid": string(obj.GetUID())})
+	if err != nil {
+		message := fmt.Sprintf("%s has not started, and its events cannot be read: %v", kit.Name(obj), err)
+		return &cephv1.Problem{Reason: diagnose.ReasonPodNotRunning, Message: message}
 	}
-	return out
+
+	slices.SortStableFunc(events.Items, func(a, b corev1.Event) int { return b.LastTimestamp.Compare(a.LastTimestamp.Time) })
+	for i := range events.Items {
+		why = cmp.Or(why, diagnose.Event(&events.Items[i], obj.GetLabels()))
+	}
+	return why
 }

@@ -1,5 +1,5 @@
 // Package status maintains the CephCluster status: phase, health, capacity, versions, mon and OSD
-// summaries, and blockers. It combines the other controllers' results in status.components with Ceph's status.
+// summaries, and blockers. It combines the other controllers' components and problems with Ceph's status.
 //
 // It writes only the status, and only when that changes.
 package status
@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -24,9 +25,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
-	cephhealth "github.com/castellan-storage/castellan/internal/ceph/health"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	cephhealth "github.com/castellan-storage/castellan/internal/health"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -38,8 +39,8 @@ const fastRequeue = 2 * time.Second
 // Controller reports on CephClusters.
 type Controller struct {
 	access.Reader
-	// MemoryWarning, if set, returns the message of names.ConditionOperatorMemoryLow, or "".
-	MemoryWarning func() string
+	// MemoryWarning, if set, returns the problem of names.ConditionOperatorMemoryLow, or nil.
+	MemoryWarning func() *cephv1.Problem
 	// Retention, if set, returns the conditions about the retention of deleted volumes. It reads only Kubernetes.
 	Retention func(context.Context) ([]kit.Condition, error)
 }
@@ -68,17 +69,17 @@ func resultsChanged() predicate.Predicate {
 			return false
 		}
 
-		sameComponents := slices.Equal(components(before), components(after))
-		sameConditions := slices.Equal(conditionProblems(before), conditionProblems(after)) && stopMessage(before) == stopMessage(after)
-		return !sameComponents || !sameConditions
+		return !reflect.DeepEqual(reportsOf(before), reportsOf(after))
 	}}
 }
 
 // Observed is the input to Plan.
 type Observed struct {
 	Now time.Time
-	// PodProblems explains each pod that does not run. SkippedDeployments names those with the skip label.
-	PodProblems, SkippedDeployments []string
+	// PodProblems explains each pod that does not run.
+	PodProblems []cephv1.Problem
+	// SkippedDeployments names the Deployments with the skip label.
+	SkippedDeployments []string
 	// Reachable reports whether Ceph responded.
 	Reachable bool
 	// Unreachable is the error if Ceph was asked and did not respond. Mons then lists the addresses that were tried.
@@ -96,7 +97,7 @@ type Observed struct {
 	// Interval is the default polling interval for a healthy cluster.
 	Interval time.Duration
 	// MemoryWarning is the result of Controller.MemoryWarning.
-	MemoryWarning string
+	MemoryWarning *cephv1.Problem
 	// Retention is the result of Controller.Retention, and nil if that has failed.
 	Retention []kit.Condition
 }
@@ -179,44 +180,42 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if cl.DeletionTimestamp != nil {
 		return kit.Join(retention, planBeforeTeardown(cl, observed))
 	}
-	return kit.Join(retention, planRunning(cl, components(cl), observed))
+	return kit.Join(retention, planRunning(cl, reportsOf(cl), observed))
 }
 
-// stopMessage returns the progress of a stop or start, or "".
-func stopMessage(cl *cephv1.CephCluster) string {
-	return cmp.Or(cephv1.FindCondition(cl.Status.Conditions, names.ConditionStopped), &cephv1.Condition{}).Message
-}
-
-// planStopped reports a cluster that is stopping, stopped or starting. None of that is a problem.
-func planStopped(cl *cephv1.CephCluster, observed Observed, wait kit.Wait) kit.Plan {
+// planStopped reports a cluster that is stopping, stopped or starting. None of that degrades it.
+func planStopped(cl *cephv1.CephCluster, reported reports, observed Observed, wait kit.Wait) kit.Plan {
 	next := cl.DeepCopy()
 	setCephStatus(cl, observed, &next.Status)
 
-	wait.Message = cmp.Or(stopMessage(cl), wait.Message)
-	wait.Hint = ""
 	// Stopping and starting end by themselves. A stopped cluster waits for the user.
-	wait.Blocked = cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionStopped)
-	next.Status.Message = wait.Message
+	wait.Problem = cephv1.Problem{Reason: wait.Reason, Message: wait.Message}
+	if len(reported.stop) > 0 {
+		wait.Problem = reported.stop[0]
+		wait.Reason = downtime.ReasonStopped
+	}
+	next.Status.Message = kit.Describe(wait.Problem)
 	next.Status.BlockedBy = nil
 
 	plan := kit.Plan{Status: next, Wait: &wait, Conditions: []kit.Condition{
+		notReady(wait.Problems()),
 		{Type: names.ConditionDegraded, Status: metav1.ConditionFalse, Reason: wait.Reason, Message: kit.SeeCondition(names.ConditionStopped)},
 	}}
-	if wait.Blocked && cl.DeletionTimestamp == nil {
+	if cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionStopped) && cl.DeletionTimestamp == nil {
 		plan.Phase = names.ConditionStopped
 	}
 	return plan
 }
 
-// planRunning computes the status and the conditions from the given components and from Ceph's answers.
-func planRunning(cl *cephv1.CephCluster, all []component, observed Observed) kit.Plan {
+// planRunning computes the status and the conditions from the other controllers' reports and from Ceph's answers.
+func planRunning(cl *cephv1.CephCluster, reported reports, observed Observed) kit.Plan {
 	if wait := downtime.Paused(cl); wait != nil {
-		return planStopped(cl, observed, *wait)
+		return planStopped(cl, reported, observed, *wait)
 	}
 
 	next := cl.DeepCopy()
 	status := &next.Status
-	status.BlockedBy = blockers(cl, all)
+	status.BlockedBy = blockers(cl, reported.components)
 	status.State = cephv1.ClusterStateCreated
 	setCephStatus(cl, observed, status)
 
@@ -229,7 +228,7 @@ func planRunning(cl *cephv1.CephCluster, all []component, observed Observed) kit
 		})
 	}
 
-	plan.Wait = notReadyReason(all, observed)
+	plan.Wait = notReadyReason(cl, reported.components, observed)
 	neverReady := cl.Status.ObservedGeneration == 0 && cl.Status.Phase != cephv1.ConditionReady
 	switch {
 	case plan.Wait != nil && neverReady:
@@ -237,11 +236,11 @@ func planRunning(cl *cephv1.CephCluster, all []component, observed Observed) kit
 	case plan.Wait != nil:
 		status.State = cephv1.ClusterStateUpdating
 	}
-	if plan.Wait != nil && plan.Wait.Blocked {
+	if plan.Wait != nil && plan.Wait.NeedsPerson() {
 		status.State = cephv1.ClusterStateError
 	}
 
-	status.Message, plan.Conditions = summarize(cl, all, observed, plan.Wait)
+	status.Message, plan.Conditions = summarize(cl, reported, observed)
 	if cl.Spec.IsExternal() {
 		reportConnection(cl, status, &plan)
 	}
@@ -267,37 +266,19 @@ func pollInterval(observed Observed, ceph *cephv1.CephStatus, interval time.Dura
 	return min(interval, max(fastRequeue, observed.Now.Sub(since)/backoffDivisor))
 }
 
-// notReadyReason returns why the cluster is not ready (a rejected key, the first unready component, unreachable
-// mons or no OSD up), or nil.
-func notReadyReason(all []component, observed Observed) *kit.Wait {
-	if observed.LockedOut != nil {
-		return observed.LockedOut // the components mistake a rejected key for a lost quorum
+// notReadyReason returns the wait of a cluster that is not ready, or nil. It needs a person only for a refused spec or a rejected
+// key, which give the state Error. The components have sent the warning events for their other problems.
+func notReadyReason(cl *cephv1.CephCluster, all []component, observed Observed) *kit.Wait {
+	blocking := blockingProblems(cl, all, observed)
+	if len(blocking) == 0 {
+		return nil
 	}
 
-	if blocker, found := firstBlocking(all); found {
-		wait := &kit.Wait{Reason: blocker.Reason, Message: blocker.Text(), Object: blocker.name, For: fastRequeue, Blocked: blocker.Reason == kit.ReasonInvalidSpec}
-		// A ready component blocks only if its result is about an earlier generation.
-		if blocker.ready() {
-			wait.Reason = "SpecChanged"
-			wait.Message = "the spec has changed, and the component " + blocker.name + " has not seen it yet"
-		}
-		return wait
+	wait := &kit.Wait{Problem: blocking[0], For: fastRequeue}
+	if wait.Reason != kit.ReasonInvalidSpec && wait.Reason != access.ReasonLockedOut {
+		wait.Severity = cephv1.Waiting
 	}
-
-	osds := observed.Ceph.OSDMap
-	switch {
-	case !observed.Reachable:
-		return &kit.Wait{Reason: "MonsNotReady", For: fastRequeue,
-			Message: cephv1.WithHint(fmt.Sprintf("the mons %s do not answer: %s", observed.Mons, observed.Unreachable), ""),
-			Hint:    "check their pods, and the route from the operator's pod"}
-	case osds.NumOSDs == 0:
-		return &kit.Wait{Reason: "NoOSDs", Message: "no OSD exists yet", For: fastRequeue,
-			Hint: "run kubectl castellan status --devices to see why each disk is unused"}
-	case osds.NumUp == 0:
-		return &kit.Wait{Reason: "OSDsNotUp", Message: fmt.Sprintf("none of %d OSDs is up", osds.NumOSDs), For: fastRequeue,
-			Hint: "run kubectl castellan why cluster"}
-	}
-	return nil
+	return wait
 }
 
 // setCephStatus fills in the Ceph status. While Ceph is unreachable, the health is unknown, and the numbers

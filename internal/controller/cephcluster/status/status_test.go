@@ -79,7 +79,10 @@ func TestMemoryWarningComesAndGoes(t *testing.T) {
 	cl, observed := readyCluster(t)
 	cl.Status.Conditions = append(cl.Status.Conditions, cephv1.Condition{Type: "OperatorMemoryLow", Status: "True"})
 	for warning, status := range map[string]metav1.ConditionStatus{"set it to 768Mi": metav1.ConditionTrue, "": ""} {
-		observed.MemoryWarning = warning
+		observed.MemoryWarning = nil
+		if warning != "" {
+			observed.MemoryWarning = &cephv1.Problem{Message: warning}
+		}
 		plan := (&Controller{}).Plan(cl, observed)
 		if plan.Wait != nil || !slices.ContainsFunc(plan.Conditions, func(c kit.Condition) bool {
 			return c.Type == "OperatorMemoryLow" && c.Status == status && c.Message == warning
@@ -244,14 +247,14 @@ func TestStorage(t *testing.T) {
 // kubectl shows the first entry, so it should name the blocking component.
 func TestBlockedByNamesComponent(t *testing.T) {
 	cl, _ := readyCluster(t)
-	for name, object := range map[string]string{"mon": "", "osd": "osd.5, osd.7", "csi": "osd", "config": "osd.5"} {
+	for name, object := range map[string]string{"mon": "", "osd": "osd.5", "csi": "osd", "config": "osd.5"} {
 		c := waiting("R", "")
 		c.Object = object
 		cl.Status.Components[name] = c
 	}
 
 	var got []string
-	for _, b := range blockers(cl, components(cl)) {
+	for _, b := range blockers(cl, reportsOf(cl).components) {
 		got = append(got, b.Subject)
 	}
 	// The list is keyed by subject, so entries must be unique.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
@@ -20,10 +20,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// stuckOnLostNodes returns a message for each unreachable node that keeps the volumes of portable OSDs or mons.
+// stuckOnLostNodes returns a problem for each unreachable node that keeps the volumes of portable OSDs or mons.
 // The operator never detaches those volumes itself: they belong to another CSI driver, so it cannot stop the node
 // from writing to them.
-func (c *Controller) stuckOnLostNodes(ctx context.Context, deployments []appsv1.Deployment, pods []corev1.Pod) ([]string, error) {
+func (c *Controller) stuckOnLostNodes(ctx context.Context, deployments []appsv1.Deployment, pods []corev1.Pod) ([]cephv1.Problem, error) {
 	downPortableDaemons := sets.New[string]()
 	for i := range deployments {
 		deployment := &deployments[i]
@@ -41,17 +41,17 @@ func (c *Controller) stuckOnLostNodes(ctx context.Context, deployments []appsv1.
 		}
 	}
 
-	var messages []string
+	var problems []cephv1.Problem
 	for _, name := range slices.Sorted(maps.Keys(byNode)) {
 		node, err := kube.Lookup[corev1.Node](ctx, c.Cache, kit.Key{Name: name})
 		if err != nil {
 			return nil, fmt.Errorf("checking whether node %s is reachable: %w", name, err)
 		}
 		if node != nil && kube.NodeUnreachable(node) {
-			messages = append(messages, stuckMessage(node, byNode[name]))
+			problems = append(problems, stuckOnNode(node, byNode[name]))
 		}
 	}
-	return slices.DeleteFunc(messages, func(m string) bool { return m == "" }), nil
+	return slices.DeleteFunc(problems, func(p cephv1.Problem) bool { return len(p.Remedy) == 0 }), nil
 }
 
 // daemonName returns Ceph's name of the daemon that has these labels, such as osd.3.
@@ -67,8 +67,8 @@ func portable(template *corev1.PodTemplateSpec) bool {
 	return storesData && onPVC && !pinned
 }
 
-// stuckMessage names the steps that release the pods of an unreachable node. It returns "" once they have been taken.
-func stuckMessage(node *corev1.Node, pods []*corev1.Pod) string {
+// stuckOnNode names the steps that release the pods of an unreachable node. The remedy is empty once they have been taken.
+func stuckOnNode(node *corev1.Node, pods []*corev1.Pod) cephv1.Problem {
 	taint := corev1.Taint{Key: corev1.TaintNodeOutOfService, Value: "nodeshutdown", Effect: corev1.TaintEffectNoExecute}
 
 	// The out-of-service taint evicts pods and detaches their volumes. A pod that tolerates it has to be deleted by hand.
@@ -81,17 +81,16 @@ func stuckMessage(node *corev1.Node, pods []*corev1.Pod) string {
 		}
 	}
 
-	var steps []string
+	var remedy advice.Remedy
 	if !slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.MatchTaint(&taint) }) {
-		steps = append(steps, diagnose.ReleaseVolumes(node.Name))
+		remedy = diagnose.ReleaseVolumes(node.Name)
 	}
 	if len(tolerating) > 0 {
-		steps = append(steps, "run kubectl -n "+pods[0].Namespace+" delete pod "+strings.Join(sets.List(tolerating), " "))
-	}
-	if len(steps) == 0 {
-		return ""
+		remedy = remedy.Then("delete the pods that tolerate the taint").Kubectl(pods[0].Namespace, "delete pod %s", advice.List(sets.List(tolerating), " "))
 	}
 
-	problem := fmt.Sprintf("%s cannot leave unreachable node %s, which may still write to the volumes", kit.Few(sets.List(daemons)), node.Name)
-	return cephv1.WithHint(problem, strings.Join(steps, ", and "))
+	return cephv1.Problem{
+		Reason: diagnose.ReasonPodNotRunning, Severity: cephv1.Blocked, Subject: "node/" + node.Name, Remedy: remedy,
+		Message: fmt.Sprintf("%s cannot leave unreachable node %s, which may still write to the volumes", kit.Few(sets.List(daemons)), node.Name),
+	}
 }

@@ -12,6 +12,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/csi/handle"
@@ -51,8 +52,8 @@ type link struct {
 	ID, RemoteID int
 	// ChosenByUser means that the user chose RemoteProfile, and not the peer.
 	ChosenByUser bool
-	// Refusal is why the peer's values are not used, or "".
-	Refusal string
+	// Refusal is why the peer's values are not used, or nil.
+	Refusal *cephv1.Problem
 }
 
 // linkOf returns the link of a CephBlockPool or CephBlockPoolRadosNamespace. For a RADOS namespace, Pool, ID and Paired
@@ -121,18 +122,22 @@ func (l link) problem() *kit.Wait {
 		return &kit.Wait{Reason: ReasonPeerUnknown, Message: l.Object + ": the peer has not been read; it needs the peer's token and the condition " +
 			names.ConditionMirroringReady}
 	case !handle.ValidClusterID(l.RemoteProfile):
-		return &kit.Wait{Reason: ReasonProfile, Message: l.Object + ": " + profileHint}
-	case l.Refusal != "":
-		return &kit.Wait{Reason: ReasonRefused, Message: l.Object + ": " + l.Refusal}
+		return blocked(ReasonProfile, l.Object+": the peer's profile is not known", setPeerProfile)
+	case l.Refusal != nil:
+		return blocked(ReasonRefused, l.Object+": "+l.Refusal.Message, l.Refusal.Remedy)
 	}
 	return nil
 }
 
-const profileHint = "set spec.peerClientProfile to the clusterID of its counterpart"
+var setPeerProfile = advice.Do("set spec.peerClientProfile to the clusterID of its counterpart")
 
-// refusal returns why the profile and pool ID that the peer reports are not added to the mapping, or "". The peer is not
+func blocked(reason, message string, remedy advice.Remedy) *kit.Wait {
+	return &kit.Wait{Reason: reason, Severity: cephv1.Blocked, Message: message, Remedy: remedy}
+}
+
+// refusal returns why the profile and pool ID that the peer reports are not added to the mapping, or nil. The peer is not
 // trusted: drivers follow a mapping in both directions, and a pair stays in it for good.
-func (s state) refusal(candidate link) string {
+func (s state) refusal(candidate link) *cephv1.Problem {
 	// First see what the local pool is already mapped to.
 	var pairs int
 	var formerProfile string // a remote profile other than the candidate's
@@ -153,7 +158,7 @@ func (s state) refusal(candidate link) string {
 			case pair[1] != strconv.Itoa(candidate.RemoteID):
 				profileIsKnown = true
 			default:
-				return "" // the mapping already has this pair
+				return nil // the mapping already has this pair
 			}
 		}
 	}
@@ -162,16 +167,20 @@ func (s state) refusal(candidate link) string {
 	namesAnotherLocalProfile := existsLocally && candidate.RemoteProfile != candidate.Profile
 	switch {
 	case pairs >= maxPairs:
-		return fmt.Sprintf("the pool is already mapped to %d pools of its peer; remove the pairs that no volume needs from ClientProfileMapping %s",
-			pairs, nameFor(s.Cluster))
+		return &cephv1.Problem{
+			Message: fmt.Sprintf("the pool is already mapped to %d pools of its peer", pairs),
+			Remedy:  advice.Do("remove the pairs that no volume needs from ClientProfileMapping %s", nameFor(s.Cluster)),
+		}
 	case candidate.ChosenByUser || profileIsKnown:
-		return "" // the remaining cases doubt only a profile name that is new, and that comes from the peer
+		return nil // the remaining cases doubt only a profile name that is new, and that comes from the peer
 	case namesAnotherLocalProfile:
-		return fmt.Sprintf("the peer names the profile %s, which is another one in this Kubernetes cluster; %s", candidate.RemoteProfile, profileHint)
+		message := fmt.Sprintf("the peer names the profile %s, which is another one in this Kubernetes cluster", candidate.RemoteProfile)
+		return &cephv1.Problem{Message: message, Remedy: setPeerProfile}
 	case formerProfile != "":
-		return fmt.Sprintf("the peer's profile has changed from %s to %s; %s", formerProfile, candidate.RemoteProfile, profileHint)
+		message := fmt.Sprintf("the peer's profile has changed from %s to %s", formerProfile, candidate.RemoteProfile)
+		return &cephv1.Problem{Message: message, Remedy: setPeerProfile}
 	}
-	return ""
+	return nil
 }
 
 // generatedMappings returns the entries of the cluster's generated mapping.
@@ -195,7 +204,7 @@ func (s state) meta(profile string) metav1.ObjectMeta {
 func isGenerated(obj kit.Object) bool { return obj.GetLabels()[names.OwnedLabel] == "true" }
 
 func nameTaken(obj kit.Object) kit.Plan {
-	return kit.Plan{Wait: &kit.Wait{Reason: ReasonNameTaken, Message: kit.Name(obj) + " is not managed by the operator; rename it"}}
+	return kit.Plan{Wait: blocked(ReasonNameTaken, kit.Name(obj)+" is not managed by the operator", advice.Do("rename it"))}
 }
 
 // plan maintains the generated mapping and replications. It collects problems as waits, and then moves them into the
@@ -224,20 +233,16 @@ func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
 		plan = kit.Join(plan, s.planReplication(profile, byProfile[profile], clientprofile.Owner(cl, s.Drivers)))
 	}
 
-	condition := kit.Condition{Type: names.ConditionCSIPoolsMapped, Status: metav1.ConditionFalse}
+	condition := kit.Condition{Type: names.ConditionCSIPoolsMapped}
 	switch {
-	case len(s.Links) == 0:
-		condition.Status = "" // removes the condition
+	case len(s.Links) == 0: // the condition is removed
 	case s.NoCRDs:
 		plan = kit.Plan{}
-		condition.Reason = ReasonCRDsMissing
-		condition.Message = "the CRDs of csi.ceph.io are not installed, so mirrored pools are not mapped"
+		condition = kit.Reporting(names.ConditionCSIPoolsMapped, cephv1.Problem{
+			Reason: ReasonCRDsMissing, Severity: cephv1.Blocked, Message: "the CRDs of csi.ceph.io are not installed, so mirrored pools are not mapped",
+		})
 	case plan.Wait != nil:
-		condition.Reason = plan.Wait.Reason
-		condition.Message = plan.Wait.Message
-		if plan.Wait.Also != "" {
-			condition.Message += "; " + plan.Wait.Also
-		}
+		condition = kit.Reporting(names.ConditionCSIPoolsMapped, plan.Wait.Problems()...)
 	default:
 		condition.Status = metav1.ConditionTrue
 		condition.Reason = ReasonMapped
@@ -350,8 +355,8 @@ func (s state) planReplication(profile string, links []link, owner *metav1.Owner
 	case len(links) == 0 && current != nil:
 		plan.Delete = []kit.Object{current}
 	case len(remotes) > 1:
-		plan.Wait = &kit.Wait{Reason: ReasonDestinations, Message: fmt.Sprintf(
-			"profile %s is mirrored to %s, but can have only one destination; create a ClientProfileReplication to choose it", profile, kit.Few(remotes))}
+		message := fmt.Sprintf("profile %s is mirrored to %s, but can have only one destination", profile, kit.Few(remotes))
+		plan.Wait = blocked(ReasonDestinations, message, advice.Do("create a ClientProfileReplication to choose it"))
 	case len(remotes) == 1:
 		if pools, ok := destinationPools(links, remotes[0], current); ok {
 			want := &csiv1.ClientProfileReplication{ObjectMeta: s.meta(profile), Spec: csiv1.ClientProfileReplicationSpec{

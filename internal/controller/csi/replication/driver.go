@@ -89,7 +89,7 @@ func driverSupport(controllers []*appsv1.Deployment) kit.Condition {
 	// One old image outweighs unknown ones, and one unknown image outweighs recent ones.
 	if old := byStatus[metav1.ConditionFalse]; len(old) > 0 {
 		return condition(metav1.ConditionFalse, ReasonDriverTooOld, "VolumeReplications get no destination: "+kit.FewOf(old, "; ")+
-			". Change the image set, or look up handles with kubectl castellan csi destination")
+			". Change the image set, or look up the handles with the plugin: "+names.DocsURL+"guides/csi-replication.md#driver-versions")
 	}
 	if unknown := byStatus[metav1.ConditionUnknown]; len(unknown) > 0 {
 		return condition(metav1.ConditionUnknown, ReasonDriverVersionUnknown, "cannot tell the release from the image tag: "+kit.FewOf(unknown, "; "))

@@ -7,7 +7,7 @@ package replication
 
 import (
 	"context"
-	"strings"
+	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller/csi/plan"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
@@ -207,26 +208,19 @@ func (*Controller) Plan(replication *csiv1.ClientProfileReplication, state State
 		out.Next = resyncInterval
 	}
 
-	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: verdict.Reason, Message: verdict.Message}
-	if !verdict.Accepted() {
-		out.Conditions = append(out.Conditions, ready)
-		return out
-	}
-
+	var ready kit.Condition
+	switch {
+	case !verdict.Accepted():
+		ready = kit.Reporting(names.ConditionReady, cephv1.Problem{Reason: verdict.Reason, Severity: cephv1.Blocked, Message: verdict.Message})
 	// An accepted replication is ready only once the configuration writer has put its destination into config.json.
-	if !store.Same(state.Published, clusterconfig.BuildDestination(replication)) {
-		ready.Reason = ReasonPublishing
-		ready.Message = "accepted; the destination is being written to config.json"
+	case !store.Same(state.Published, clusterconfig.BuildDestination(replication)):
 		out.Phase = csiv1.ClientProfileReplicationPhasePending
-		status.Status.Message = ready.Message
-		out.Await(&kit.Wait{Reason: ReasonPublishing, Message: ready.Message,
-			Hint:   "if this lasts, run kubectl castellan -n " + replication.Namespace + " why clientprofile/" + replication.Spec.LocalClientProfile,
-			Object: "ConfigMap " + clusterconfig.ConfigMapName})
-	} else {
+		status.Status.Message = "accepted; the destination is being written to config.json"
+		out.Await(&kit.Wait{Reason: ReasonPublishing, Message: status.Status.Message})
+		ready = kit.Reporting(names.ConditionReady, out.Wait.Problems()...)
+	default:
 		status.Status.Published = store.Since(replication.Status.Published, state.Published, state.Now)
-		ready.Status = metav1.ConditionTrue
-		ready.Reason = ReasonPublished
-		ready.Message = store.Message(status.Status.Published)
+		ready = kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished, Message: store.Message(status.Status.Published)}
 	}
 	out.Conditions = append(out.Conditions, ready)
 	return out
@@ -234,35 +228,30 @@ func (*Controller) Plan(replication *csiv1.ClientProfileReplication, state State
 
 // warning returns the condition SpecHasWarnings, which reports pools that share a remote ID and pools that do not exist.
 func warning(replication *csiv1.ClientProfileReplication, state State) kit.Condition {
-	cond := kit.Condition{
-		Type: names.ConditionSpecHasWarnings, Status: metav1.ConditionFalse,
-		Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool",
-	}
-	texts := plan.Warnings(&replication.Spec)
-	if len(texts) > 0 {
-		cond.Status = metav1.ConditionTrue
-		cond.Reason = ReasonSharedPool
+	var problems []cephv1.Problem
+	warn := func(reason string, messages []string) {
+		for _, message := range messages {
+			problems = append(problems, cephv1.Problem{Reason: reason, Severity: cephv1.Warning, Message: message})
+		}
 	}
 
 	previous := meta.FindStatusCondition(replication.Status.Conditions, names.ConditionSpecHasWarnings)
 	switch {
 	case state.Pools != nil:
-		if absent := plan.AbsentPools(&replication.Spec, state.Pools.Has); len(absent) > 0 {
-			cond.Status = metav1.ConditionTrue
-			cond.Reason = ReasonPoolNotFound
-			texts = append(absent, texts...)
-		}
-	case state.HasClusterAccess && previous != nil && previous.Reason == ReasonPoolNotFound && previous.ObservedGeneration == replication.Generation:
-		// The cluster is unreachable, so the last warning about missing pools stays, unless the spec has changed since.
-		cond.Status = previous.Status
-		cond.Reason = previous.Reason
-		texts = []string{previous.Message}
+		warn(ReasonPoolNotFound, plan.AbsentPools(&replication.Spec, state.Pools.Has))
+	case state.HasClusterAccess && previous != nil && previous.ObservedGeneration == replication.Generation:
+		// The cluster is unreachable, so the last warnings about missing pools stay, unless the spec has changed since.
+		problems = slices.DeleteFunc(slices.Clone(replication.Status.Problems), func(p cephv1.Problem) bool { return p.Reason != ReasonPoolNotFound })
 	}
+	warn(ReasonSharedPool, plan.Warnings(&replication.Spec))
 
-	if len(texts) > 0 {
-		cond.Message = strings.Join(texts, "; ")
+	if len(problems) == 0 {
+		return kit.Condition{
+			Type: names.ConditionSpecHasWarnings, Status: metav1.ConditionFalse,
+			Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool",
+		}
 	}
-	return cond
+	return kit.Reporting(names.ConditionSpecHasWarnings, problems...)
 }
 
 // Teardown implements kit.Controller. A replication held by a foreign finalizer is no longer

@@ -25,6 +25,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
@@ -273,7 +274,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			version = parsed
 		}
 	}
-	connected := c.planConnection(cl, observed, version, &plan)
+	connected := kit.Reporting(names.ConditionCSIConnected, c.planConnection(cl, observed, version, &plan)...)
 	plan.Conditions = []kit.Condition{connected, observed.Drivers.condition()}
 
 	inUse := kit.Condition{Type: names.ConditionCSIPriorKeysInUse}
@@ -324,10 +325,11 @@ func planUsers(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 		// Ceph is too old for key types. The users are still planned, with Ceph's default type.
 		if spec.CSI.KeyType == cephv1.CephxKeyTypeAES256K {
 			plan.Await(&kit.Wait{
-				Reason:  ReasonCipherNotAllowed,
-				For:     time.Minute,
-				Message: "spec.security.cephx.csi.keyType: aes256k needs Ceph 19.2.6 or 20.2.4 on every daemon",
-				Hint:    "set the field to aes, or upgrade Ceph",
+				Reason:   ReasonCipherNotAllowed,
+				Severity: cephv1.Blocked,
+				For:      time.Minute,
+				Message:  "spec.security.cephx.csi.keyType: aes256k needs Ceph 19.2.6 or 20.2.4 on every daemon",
+				Remedy:   advice.Do("set the field to aes, or upgrade Ceph"),
 			})
 		}
 	case keys.Spec.KeyType != "" && !cephx.Permitted(spec, keys.Spec.KeyType):
@@ -377,31 +379,30 @@ func (o Observed) allows(t cephv1.CephxKeyType) bool {
 // cipherWait returns the wait until the config controller, which owns the allowed ciphers, has allowed keyType.
 func cipherWait(keyType string) *kit.Wait {
 	return &kit.Wait{Reason: ReasonCipherNotAllowed, For: time.Second,
-		Message: "the mons do not allow " + keyType + " keys yet, which CSI needs; the operator changes that setting",
-		Hint:    "see status.components.config if this lasts"}
+		Message: "the mons do not allow " + keyType + " keys yet, which CSI needs; the operator changes that setting"}
 }
 
-// planConnection adds the connection and profile to the plan, and returns the condition CSIConnected. That condition
-// exists only while there is a problem: one without a status removes it.
-func (c *Controller) planConnection(cl *cephv1.CephCluster, observed Observed, version release.Version, plan *kit.Plan) kit.Condition {
-	cond := kit.Condition{Type: names.ConditionCSIConnected, Status: metav1.ConditionFalse}
+// planConnection adds the connection and profile to the plan, and returns the problems for the condition CSIConnected.
+func (c *Controller) planConnection(cl *cephv1.CephCluster, observed Observed, version release.Version, plan *kit.Plan) []cephv1.Problem {
 	switch {
 	case observed.Abandoned:
-		cond.Reason = ReasonNotUpdated
-		cond.Message = "CephConnection " + cl.Namespace + " no longer follows the mons, because ROOK_CREATE_CSI_OPERATOR_RESOURCES is false: " +
-			"set it to true, or delete the connection, or remove its annotation " + names.CephClusterAnnotation + " and update it yourself"
 		plan.Next = time.Minute // an annotation is not watched
-		return cond
+		return []cephv1.Problem{{
+			Reason: ReasonNotUpdated, Severity: cephv1.Blocked,
+			Message: "CephConnection " + cl.Namespace + " no longer follows the mons, because ROOK_CREATE_CSI_OPERATOR_RESOURCES is false",
+			Remedy:  advice.Do("set it to true, or delete the connection, or remove its annotation " + names.CephClusterAnnotation + " and update it yourself"),
+		}}
 	case observed.SkipResources:
-		return kit.Condition{Type: names.ConditionCSIConnected}
+		return nil
 	case observed.MissingKind != "":
-		cond.Reason = ReasonCRDsMissing
-		cond.Message = "kind " + observed.MissingKind + " of csi.ceph.io is not installed: install its CRD so that CSI drivers can connect to this cluster; " +
-			"nothing else is blocked"
 		plan.Next = time.Minute
-		return cond
+		return []cephv1.Problem{{
+			Reason: ReasonCRDsMissing, Severity: cephv1.Blocked,
+			Message: "kind " + observed.MissingKind + " of csi.ceph.io is not installed",
+			Remedy:  advice.Do("install its CRD so that CSI drivers can connect to this cluster; nothing else is blocked"),
+		}}
 	case len(observed.Mons.Mons) == 0:
-		return kit.Condition{Type: names.ConditionCSIConnected} // status.components.mon reports it
+		return nil // status.components.mon reports it
 	}
 
 	builder := clientprofile.Of(clientprofile.WithDefaults(cl, observed.KernelMountOptions), observed.Mons, c.Operator.Namespace)
@@ -412,17 +413,17 @@ func (c *Controller) planConnection(cl *cephv1.CephCluster, observed Observed, v
 	msgr2 := clientprofile.RequiresMsgr2(&cl.Spec, observed.Mons)
 	plan.Apply = append(plan.Apply, builder.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.MirrorDaemons), builder.Default())
 
-	if problems := observed.Drivers.Problems; len(problems) > 0 {
-		cond.Reason = ReasonDriverUnavailable
-		cond.Message = kit.Few(problems) + ": " + installDrivers
-		return cond
+	var problems []cephv1.Problem
+	for _, message := range observed.Drivers.Problems {
+		remedy := advice.Do(installDrivers).Guide(driversGuide)
+		problems = append(problems, cephv1.Problem{Reason: ReasonDriverUnavailable, Severity: cephv1.Blocked, Message: message, Remedy: remedy})
 	}
-	if !withheld {
-		return kit.Condition{Type: names.ConditionCSIConnected}
+	if withheld {
+		problems = append(problems, cephv1.Problem{
+			Reason: ReasonWithheld, Severity: cephv1.Warning, Message: "spec.csi.readAffinity is not applied because it is broken in Ceph 20.2.0",
+		})
 	}
-	cond.Reason = ReasonWithheld
-	cond.Message = "spec.csi.readAffinity is not applied because it is broken in Ceph 20.2.0"
-	return cond
+	return problems
 }
 
 // Teardown implements kit.Controller. Objects in the cluster's namespace are garbage-collected. A

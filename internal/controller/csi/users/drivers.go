@@ -20,7 +20,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-const installDrivers = "install or upgrade the chart ceph-csi-drivers (" + names.DocsURL + "guides/csi-drivers.md)"
+const (
+	installDrivers = "install or upgrade the chart ceph-csi-drivers"
+	driversGuide   = "guides/csi-drivers.md"
+)
 
 // Drivers is the state of the CSI drivers that a cluster depends on.
 type Drivers struct {
@@ -114,5 +117,5 @@ func (d Drivers) condition() kit.Condition {
 		return kit.Condition{Type: names.ConditionCSIDriversInstalled}
 	}
 	return kit.Condition{Type: names.ConditionCSIDriversInstalled, Status: metav1.ConditionFalse, Reason: ReasonNoDrivers,
-		Message: "no Ceph CSI driver is installed, so pods cannot mount volumes: " + installDrivers}
+		Message: "no Ceph CSI driver is installed, so pods cannot mount volumes: " + installDrivers + " (" + names.DocsURL + driversGuide + ")"}
 }

@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
@@ -33,20 +33,21 @@ func (c *Controller) planExternal(cl *cephv1.CephCluster, observed Observed) kit
 		return kit.Plan{Wait: &kit.Wait{
 			Reason:  ReasonMonsNotReady,
 			Message: "the external Ceph cluster cannot be queried, so the CSI drivers keep their mon endpoints",
-			Hint:    "see status.components.lifecycle",
 			For:     access.ProviderRetry,
 		}}
 	}
 
 	plan := kit.Plan{Next: access.ImportPoll}
 	version, _ := release.ParseLabel(cl.Status.CephVersion.Version) // an unknown version does not disable read affinity
-	connected := c.planConnection(cl, observed, version, &plan)
+	problems := c.planConnection(cl, observed, version, &plan)
 	if missing := slices.DeleteFunc(slices.Clone(observed.Drivers.Secrets), observed.Imported.Has); len(missing) > 0 {
-		connected.Status = metav1.ConditionFalse
-		connected.Reason = access.ReasonImportMissing
-		connected.Message = "StorageClasses name Secrets that have not been imported: " + kit.Few(missing)
+		problems = slices.Insert(problems, 0, cephv1.Problem{
+			Reason: access.ReasonImportMissing, Severity: cephv1.Blocked,
+			Message: "StorageClasses name Secrets that have not been imported: " + kit.Few(missing),
+			Remedy:  advice.Do("export them at the provider, and import them").Guide("guides/external-cluster.md"),
+		})
 	}
 
-	plan.Conditions = []kit.Condition{connected, observed.Drivers.condition()}
+	plan.Conditions = []kit.Condition{kit.Reporting(names.ConditionCSIConnected, problems...), observed.Drivers.condition()}
 	return plan
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
@@ -17,7 +18,7 @@ import (
 func bootstrap(state State) Action {
 	if evidence := state.evidenceOfEarlierMons(); evidence != "" {
 		return blocked("MonEndpointsLost", "ConfigMap %s lists no mons, but %s; refusing to bootstrap new mons", endpoints.ConfigMap, evidence).
-			withGuide("the-secret-or-configmap-was-deleted")
+			withRemedy(advice.See(guide + "#the-secret-or-configmap-was-deleted"))
 	}
 
 	// A node may still have the store of an earlier cluster. EarlierStores waits for that search, or reports what it has found.
@@ -89,8 +90,8 @@ func addMons(state State, ids []string) Action {
 		case !mon.Canary.Exists:
 			toPlace = append(toPlace, id)
 		case mon.Canary.Place == nil && mon.Canary.Refused != "":
-			return Action{Kind: Await, IDs: []string{id}, Reason: "MonUnschedulable", Blocked: true,
-				Message: fmt.Sprintf("cannot schedule mon %s: %s", id, mon.Canary.Refused), Hint: cephv1.HintOf(mon.Canary.Refused)}
+			return Action{Kind: Await, IDs: []string{id}, Reason: "MonUnschedulable", Severity: cephv1.Blocked,
+				Message: fmt.Sprintf("cannot schedule mon %s: %s", id, mon.Canary.Refused), Remedy: mon.Canary.Remedy}
 		case mon.Canary.Place == nil:
 			continue // the scheduler has not decided yet
 		case !state.Spec.HostNetwork && !mon.Address.IsValid():

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -59,11 +60,16 @@ func reportReaddressedMajority(state State) (Action, bool) {
 		return Action{}, false
 	}
 
-	remedy := "restore the old addresses"
+	remedy := advice.Do("restore the old addresses")
 	if id := state.survivor(); id != "" && state.Spec.Stretch == nil {
-		remedy += ", or run kubectl castellan mons restore-quorum " + id
+		remedy = remedy.Otherwise(state.restoreQuorum(id))
 	}
-	return blocked(ReasonAddressChanged, "%s, so the mons have no quorum", state.Moves()).withHint("%s", remedy), true
+	return blocked(ReasonAddressChanged, "%s, so the mons have no quorum", state.Moves()).withRemedy(remedy), true
+}
+
+// restoreQuorum is the remedy that makes mon id the only mon.
+func (s State) restoreQuorum(id string) advice.Remedy {
+	return advice.Do("keep only mon %s, which removes the other mons for good", id).Plugin(s.Namespace, "mons restore-quorum %s", id)
 }
 
 // survivor returns the mon to restore the quorum from, or "". That mon must have been in quorum until the end, or its store

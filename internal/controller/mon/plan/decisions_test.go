@@ -80,7 +80,7 @@ func TestDecisions(t *testing.T) {
 			if action.List != nil {
 				action.Message += fmt.Sprintf("listed %s, joined %v", action.List.Members(), action.List.Joined)
 			}
-			return strings.Join(summary, " ") + " | " + strings.TrimSuffix(action.Message+" ("+action.Hint+")", " ()")
+			return strings.Join(summary, " ") + " | " + strings.TrimSuffix(action.Message+" ("+action.Hint()+")", " ()")
 		},
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
@@ -64,13 +65,13 @@ func startReplacement(state State, old string) Action {
 			return action
 		}
 		return blocked("MonOutOfQuorum", "mon %s is not replaced while the new pod template fails", old).
-			withHint("fix or revert the spec; if the mon that is not back has failed for another reason, delete its Deployment")
+			withRemedy(advice.Do("fix or revert the spec").Then("if the mon that is not back has failed for another reason, delete its Deployment"))
 	}
 
 	// A replacement copies its store from the other mons, and there are none.
 	onlyMon := state.Spec.Count == 1 && len(state.List.Mons) == 1
 	if onlyMon && !oldMon.InQuorum {
-		return blocked("MonDown", "mon %s is the only mon and cannot be replaced while it is down", old).withHint("run kubectl castellan why mon.%s", old)
+		return blocked("MonDown", "mon %s is the only mon and cannot be replaced while it is down", old).withRemedy(advice.Do("start it"))
 	}
 
 	id, reserved := state.newID()
@@ -106,7 +107,8 @@ func startReplacement(state State, old string) Action {
 	// See replaceMon for why a stretch cluster cannot remove a mon first.
 	if holder != "" && state.Spec.Stretch != nil {
 		return blocked("MonAddressTaken", "mon %s cannot have address %s: mon %s has it, and removing that mon first can crash the mons of a stretch cluster",
-			id, newMon.Address, holder).withHint("restore the nodes' old addresses, or give the node with %s an address that no mon has", newMon.Address)
+			id, newMon.Address, holder).
+			withRemedy(advice.Do("restore the nodes' old addresses, or give the node with that address one that no mon has"))
 	}
 	if holder != "" && state.removalBlocker(holder) == "" {
 		return Action{Kind: MarkRemoving, IDs: []string{holder}}
@@ -126,7 +128,9 @@ func startReplacement(state State, old string) Action {
 	if !oldMon.OutSince.IsZero() {
 		action.Message = fmt.Sprintf("mon %s has been out of quorum since %s, and %s", old, oldMon.OutSince.UTC().Format(time.RFC3339), action.Message)
 		if state.needsRemovalFirst(old) {
-			action.Message += fmt.Sprintf("; mon %s keeps crashing: to give it up for a new mon on its node, run kubectl castellan mons move %[1]s", old)
+			action.Message += "; mon " + old + " keeps crashing"
+			action.Remedy = advice.Remedy(action.Remedy).
+				Otherwise(advice.Do("give up mon %s for a new mon on its node", old).Plugin(state.Namespace, "mons move %s", old))
 		}
 	}
 	return action

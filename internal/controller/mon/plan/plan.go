@@ -23,8 +23,9 @@ import (
 	"fmt"
 	"strings"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/endpoints"
-	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // ReasonRestarting is the reason for a short wait while a mon pod restarts.
@@ -63,12 +64,8 @@ type Action struct {
 	IDs  []string
 	// List holds the endpoints to store, for Record, RecordJoined, Reserve and RebuildStore.
 	List *endpoints.List
-	// Reason and Message describe the wait, for Await and other steps that wait.
-	Reason, Message string
-	// Hint is what the user can do about the wait, or "".
-	Hint string
-	// Blocked means that user action is required.
-	Blocked bool
+	// Problem describes the wait, for Await and other steps that wait. Some other steps have a message for an event.
+	cephv1.Problem
 }
 
 // String formats the step as one line.
@@ -195,17 +192,15 @@ func await(reason, format string, args ...any) Action {
 // blocked returns a wait that needs the user.
 func blocked(reason, format string, args ...any) Action {
 	a := await(reason, format, args...)
-	a.Blocked = true
+	a.Severity = cephv1.Blocked
 	return a
 }
 
-// withHint returns a wait with its remedy.
-func (a Action) withHint(format string, args ...any) Action {
-	a.Hint = fmt.Sprintf(format, args...)
+// withRemedy returns a wait with its remedy.
+func (a Action) withRemedy(remedy advice.Remedy) Action {
+	a.Remedy = remedy
 	return a
 }
 
-// withGuide returns a wait whose remedy is a section of the guide to repairing mons.
-func (a Action) withGuide(section string) Action {
-	return a.withHint("see %soperations/mons.md#%s", names.DocsURL, section)
-}
+// guide explains the repairs of mons.
+const guide = "operations/mons.md"

@@ -26,7 +26,7 @@ func TestBootstrap(t *testing.T) {
 func TestTooFewNodesIsReported(t *testing.T) {
 	w := newWorld(t, size{mons: 3, nodes: 2})
 	next := w.wait(time.Minute)
-	if next.Kind != Await || !next.Blocked || !strings.Contains(next.Message, "0/3 nodes are available") {
+	if next.Kind != Await || !next.NeedsPerson() || !strings.Contains(next.Message, "0/3 nodes are available") {
 		t.Errorf("the next step is %+v, want it blocked with the scheduler's message", next)
 	}
 
@@ -274,7 +274,7 @@ func TestLostEndpointsBlockBootstrap(t *testing.T) {
 			s.Ran = "it has run"
 		},
 	} {
-		if next := nextWithoutEndpoints(change); next.Kind != Await || !next.Blocked || next.Reason != "MonEndpointsLost" {
+		if next := nextWithoutEndpoints(change); next.Kind != Await || !next.NeedsPerson() || next.Reason != "MonEndpointsLost" {
 			t.Errorf("%s: the next step is %s, want it blocked by MonEndpointsLost", name, next)
 		}
 	}
@@ -309,7 +309,7 @@ func TestStaleEndpointsStartNoMons(t *testing.T) {
 		m.InMap, m.InQuorum = false, false
 		s.Mons[id] = m
 	}
-	if next := Next(s); next.Kind != Await || !next.Blocked || next.Reason != "MonEndpointsStale" {
+	if next := Next(s); next.Kind != Await || !next.NeedsPerson() || next.Reason != "MonEndpointsStale" {
 		t.Errorf("the next step is %s, want it blocked by MonEndpointsStale", next)
 	}
 }

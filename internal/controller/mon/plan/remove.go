@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
@@ -95,7 +96,7 @@ func continueRemoval(state State) (Action, bool) {
 // removeFromMonmap returns the step that removes mon id from the monmap, or a wait if the cluster cannot spare the mon.
 func removeFromMonmap(state State, id string) Action {
 	if why := state.removalBlocker(id); why != "" {
-		return blocked("MonRemovalBlocked", "mon %s cannot be removed: %s", id, why).withHint("start the mons that are out of quorum")
+		return blocked("MonRemovalBlocked", "mon %s cannot be removed: %s", id, why).withRemedy(advice.Do("start the mons that are out of quorum"))
 	}
 
 	// The tiebreaker first hands its role over. removalBlocker has made sure that a mon of its zone can take the role.
@@ -136,8 +137,8 @@ func reportUnknownMon(state State) (Action, bool) {
 		known := mon.Listed || mon.InMap || mon.Leaving
 		if mon.Deployed && !known && !mon.Skipped && !state.isExternal(id) {
 			return blocked("MonUnknown", "mon %s has a Deployment, but neither the monmap nor ConfigMap %s names it", id, endpoints.ConfigMap).
-				withHint("if an older ConfigMap was restored, restore the current one; "+
-					"otherwise keep the mon's store, and delete Deployment rook-ceph-mon-%s", id), true
+				withRemedy(advice.Do("if an older ConfigMap was restored, restore the current one").
+					Then("otherwise keep the mon's store, and delete its Deployment").Kubectl(state.Namespace, "delete deployment rook-ceph-mon-%s", id)), true
 		}
 	}
 	return Action{}, false

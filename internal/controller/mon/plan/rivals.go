@@ -1,6 +1,10 @@
 package plan
 
-import "time"
+import (
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/advice"
+)
 
 // The anti-affinity lets each node run one mon. Without a spare node, a mon can therefore find its node taken by another
 // mon, its rival. For example, a replacement gets the node of a mon whose pod is being recreated. One rule keeps that from
@@ -152,7 +156,7 @@ func reportSharing(state State) (Action, bool) {
 		rival := state.rival(id)
 		if node != "" && rival != "" {
 			return blocked("MonUnschedulable", "mon %s shares node %s with mon %s, because no other node is free", id, node, rival).
-				withHint("start or uncordon a node, or add one"), true
+				withRemedy(advice.Do("start or uncordon a node, or add one")), true
 		}
 	}
 	return Action{}, false

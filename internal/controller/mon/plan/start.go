@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
@@ -14,7 +15,7 @@ func startMons(state State, ids []string) Action {
 		return blocked("MonEndpointsStale",
 			"mon %s is running but missing from ConfigMap %s, while listed mon %s is not running and the listed mons are unreachable; "+
 				"starting it could create a second cluster", id, endpoints.ConfigMap, ids[0]).
-			withHint("restore the endpoints of the running mons in ConfigMap %s", endpoints.ConfigMap)
+			withRemedy(advice.Do("restore the endpoints of the running mons in ConfigMap " + endpoints.ConfigMap))
 	}
 
 	// If a mon was stopped for a move and has to start again, the move has failed. That is recorded first, or the mon would

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 )
@@ -123,8 +124,9 @@ type Canary struct {
 	Exists bool
 	// Place is set once the canary is scheduled.
 	Place *endpoints.Place
-	// Refused is the scheduler's reason when it has found no node.
+	// Refused is the scheduler's reason when it has found no node, and Remedy is what the user can do about that.
 	Refused string
+	Remedy  advice.Remedy
 	// Created is the pod's creation time.
 	Created time.Time
 	// Stale means that the canary or its PVC was made for an earlier spec.
@@ -133,8 +135,10 @@ type Canary struct {
 
 // State is the input to Next.
 type State struct {
-	Now  time.Time
-	Spec Spec
+	// Namespace is that of the cluster, for the commands in remedies.
+	Namespace string
+	Now       time.Time
+	Spec      Spec
 	// Quorum reports whether the mons responded; otherwise Unreachable holds the reason.
 	Quorum      bool
 	Unreachable string

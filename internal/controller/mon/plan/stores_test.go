@@ -102,7 +102,7 @@ func TestMostStoresAreLost(t *testing.T) {
 	if len(w.log) != steps {
 		t.Errorf("the steps without a quorum are %v, want none", w.log[steps:])
 	}
-	if next.Reason != ReasonStoreMissing || !next.Blocked {
+	if next.Reason != ReasonStoreMissing || !next.NeedsPerson() {
 		t.Errorf("the next step is %+v, want it blocked by %s", next, ReasonStoreMissing)
 	}
 	for _, word := range []string{
@@ -110,7 +110,7 @@ func TestMostStoresAreLost(t *testing.T) {
 		"store of mon c on node " + w.deployments["c"].node,
 		"mons.md#a-mon-has-lost-its-store",
 	} {
-		if text := next.Message + " " + next.Hint; !strings.Contains(text, word) {
+		if text := next.Message + " " + next.Hint(); !strings.Contains(text, word) {
 			t.Errorf("%q is not in %q", word, text)
 		}
 	}
@@ -129,7 +129,7 @@ func TestTheStoreOfTheOnlyMonIsLost(t *testing.T) {
 
 	steps := len(w.log)
 	w.loseStores("a")
-	if next := w.wait(3 * time.Hour); next.Reason != ReasonStoreMissing || !next.Blocked || len(w.log) != steps {
+	if next := w.wait(3 * time.Hour); next.Reason != ReasonStoreMissing || !next.NeedsPerson() || len(w.log) != steps {
 		t.Errorf("the next step is %+v after the steps %v, want no steps, and to be blocked by %s", next, w.log[steps:], ReasonStoreMissing)
 	}
 	w.wantJoined("a")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
@@ -144,7 +145,7 @@ func (s State) failoverHold(id string) string {
 	if retired || zoneIsReachable || onlyMonIsDown || s.majorityAfterGrowthWithout(id) {
 		return ""
 	}
-	return "the zone may be cut off, and a new mon there could break the quorum; restore the zone, or delete the Nodes of all its mons if they will not return"
+	return "the zone may be cut off, and a new mon there could break the quorum"
 }
 
 // awaitZone reports a failover that failoverHold prevents. It ignores a mon that has only just left the quorum, as in a restart.
@@ -153,7 +154,8 @@ func awaitZone(state State) (Action, bool) {
 		mon := state.Mons[id]
 		lasting := state.overdue(id) || state.outForCheckInterval(mon)
 		if why := state.failoverHold(id); why != "" && lasting {
-			return blocked("MonZoneDown", "mon %s in zone %s is out of quorum and is not replaced: %s", id, mon.Zone, why), true
+			return blocked("MonZoneDown", "mon %s in zone %s is out of quorum and is not replaced: %s", id, mon.Zone, why).
+				withRemedy(advice.Do("restore the zone, or delete the Nodes of all its mons if they will not return")), true
 		}
 	}
 	return Action{}, false

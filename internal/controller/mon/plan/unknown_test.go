@@ -35,7 +35,7 @@ func TestAnUnknownMonIsNamedAndKept(t *testing.T) {
 			if reported := got.Kind == Await && got.Reason == "MonUnknown"; reported != c.wantReported {
 				t.Fatalf("the next step is %s, want the wait MonUnknown: %t", got, c.wantReported)
 			}
-			if c.wantReported && (!got.Blocked || !strings.Contains(got.Message, "mon x has a Deployment")) {
+			if c.wantReported && (!got.NeedsPerson() || !strings.Contains(got.Message, "mon x has a Deployment")) {
 				t.Errorf("the next step is %+v, want it blocked, and to name mon x", got)
 			}
 		})

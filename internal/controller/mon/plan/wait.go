@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -15,17 +15,17 @@ func awaitQuorum(state State) Action {
 	if lost := state.describeLostStores(); lost != "" {
 		if state.Inherited {
 			return blocked(ReasonStoreMissing, "%s, and this CephCluster has adopted the identity of an earlier one", lost).
-				withHint("see %soperations/mons.md#a-mon-has-lost-its-store to keep that cluster's data; "+
-					"to destroy it and start over, run `kubectl castellan destroy-cluster` and apply the CephCluster again", names.DocsURL)
+				withRemedy(advice.Do("keep that cluster's data").Guide(guide+"#a-mon-has-lost-its-store").
+					Then("to lose all of that cluster's data instead, destroy it, and apply the CephCluster again").Plugin(state.Namespace, "destroy-cluster"))
 		}
-		return blocked(ReasonStoreMissing, "%s, so the mons have no quorum", lost).withGuide("a-mon-has-lost-its-store")
+		return blocked(ReasonStoreMissing, "%s, so the mons have no quorum", lost).withRemedy(advice.See(guide + "#a-mon-has-lost-its-store"))
 	}
 
 	if action, ok := reportReaddressedMajority(state); ok {
 		return action
 	}
 	if foreign := state.describeForeignStores(); foreign != "" {
-		return blocked(ReasonStoreForeign, "the mons have no quorum: %s", foreign).withGuide("a-mon-finds-another-clusters-store")
+		return blocked(ReasonStoreForeign, "the mons have no quorum: %s", foreign).withRemedy(advice.See(guide + "#a-mon-finds-another-clusters-store"))
 	}
 
 	// Sharing a node needs a new pod template, and a pause holds back every template. The pause is not overridden, because
@@ -33,12 +33,11 @@ func awaitQuorum(state State) Action {
 	for _, id := range state.ownIDs() {
 		if node := state.NodeToShare(id); state.Paused && node != "" && state.Mons[id].SharedNode == "" {
 			return blocked("NoQuorum", "the mons have no quorum: mon %s must share node %s with mon %s, but rollouts are paused", id, node, state.rival(id)).
-				withHint("remove the annotation %s from the CephCluster", names.PauseRolloutAnnotation)
+				withRemedy(advice.Do("remove the annotation " + names.PauseRolloutAnnotation + " from the CephCluster"))
 		}
 	}
 
-	return await("NoQuorum", "the mons %s have no quorum: %s; %s", state.List.Pairs(), state.describeNotRunning(), cmp.Or(state.Unreachable, "no answer")).
-		withHint("run kubectl castellan why cluster if this lasts")
+	return await("NoQuorum", "the mons %s have no quorum: %s; %s", state.List.Pairs(), state.describeNotRunning(), cmp.Or(state.Unreachable, "no answer"))
 }
 
 // describeNotRunning describes the mons that are down according to Kubernetes.
@@ -92,11 +91,11 @@ func awaitFullQuorum(state State) (Action, bool) {
 	if !mon.OutSince.IsZero() {
 		message += " since " + mon.OutSince.UTC().Format(time.RFC3339)
 	}
-	outlook := state.describeOutlook(id)
+	outlook, remedy := state.describeOutlook(id)
 	if outlook != "" {
 		message += "; " + outlook
 	}
-	return Action{Kind: Await, IDs: []string{id}, Reason: reason, Message: message, Hint: cephv1.HintOf(outlook)}, true
+	return Action{Kind: Await, IDs: []string{id}, Reason: reason, Subject: "mon." + id, Message: message, Remedy: remedy}, true
 }
 
 // awaitedMon returns a listed mon, other than except, that is not in quorum and may still get there. An overdue mon does not
@@ -115,7 +114,7 @@ func (s State) awaitedMon(except string) (string, bool) {
 }
 
 // describeOutlook says what happens if mon id stays out of quorum, or returns "". The first case that applies is reported.
-func (s State) describeOutlook(id string) string {
+func (s State) describeOutlook(id string) (outlook string, remedy advice.Remedy) {
 	mon := s.Mons[id]
 
 	// The operator starts a mon that the user has stopped after the check interval, unless its failover is due before that.
@@ -123,17 +122,17 @@ func (s State) describeOutlook(id string) string {
 
 	switch {
 	case s.excusedByMaintenance(id):
-		return "it is not replaced during the node maintenance"
+		return "it is not replaced during the node maintenance", nil
 	case mon.OutSince.IsZero():
-		return ""
+		return "", nil
 	case mon.Stopped && mon.VacatedAt.IsZero() && !replacedFirst:
-		return cephv1.WithHint(fmt.Sprint("the operator starts it again after ", s.Spec.CheckInterval), "to move it, run kubectl castellan mons move "+id)
+		return fmt.Sprint("the operator starts it again after ", s.Spec.CheckInterval), advice.Do("to move it").Plugin(s.Namespace, "mons move %s", id)
 	case !s.failsOver(mon):
-		return "failover is disabled (timeout 0)"
+		return "failover is disabled (timeout 0)", nil
 	case s.TemplateFailed:
-		return "it is not replaced while the new pod template fails"
+		return "it is not replaced while the new pod template fails", nil
 	}
-	return fmt.Sprintf("the operator tries to replace it after %v out of quorum", s.timeout(id))
+	return fmt.Sprintf("the operator tries to replace it after %v out of quorum", s.timeout(id)), nil
 }
 
 // awaitRestart defers changes of membership while a mon restarts. Ceph reports a stopped mon as in

@@ -18,6 +18,7 @@ import (
 
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -132,7 +133,7 @@ func (s state) checkBinding() error {
 	spec := s.claim.Spec
 	for _, existing := range s.publishedObjects() {
 		if !rgwuser.MayOverwrite(existing, s.claim, provisionerLabel) {
-			return blockedUntil(child.ReasonConflict, "create the claim with another name",
+			return blockedUntil(child.ReasonConflict, advice.Do("create the claim with another name"),
 				"metadata.name: %s exists and does not belong to this claim", kit.Name(existing))
 		}
 	}
@@ -141,20 +142,20 @@ func (s state) checkBinding() error {
 	handedOver := s.changesOwner() && s.bucketOwnedBy(s.successor) && s.markerMatches()
 	switch {
 	case spec.StorageClassName != s.desiredOB.Spec.StorageClassName:
-		return blockedUntil(kit.ReasonInvalidSpec, "restore that value",
+		return blockedUntil(kit.ReasonInvalidSpec, advice.Do("restore that value"),
 			"spec.storageClassName: cannot change from %s", s.desiredOB.Spec.StorageClassName)
 	case !s.Granted && spec.BucketName != "" && spec.BucketName != s.Bucket:
-		return blockedUntil(kit.ReasonInvalidSpec, "restore that value",
+		return blockedUntil(kit.ReasonInvalidSpec, advice.Do("restore that value"),
 			"spec.bucketName: cannot change from %s", s.Bucket)
 	case s.bucket == nil && (s.Granted || s.wasBound()):
-		return blockedUntil(ReasonNoBucket, "create it, or use a StorageClass that names no bucket",
+		return blockedUntil(ReasonNoBucket, advice.Do("create it, or use a StorageClass that names no bucket"),
 			"bucket %s does not exist in %s",
 			s.Bucket, cmp.Or(s.Endpoint, "CephObjectStore "+s.Store.String()))
 	case s.bucket != nil && !s.Granted && !s.createdBucket() && !handedOver:
-		return blockedUntil(ReasonNotOwned, "change the name, or use a StorageClass that names the bucket; if the claim was renamed or moved, delete the earlier one",
+		return blockedUntil(ReasonNotOwned, advice.Do("change the name, or use a StorageClass that names the bucket; if the claim was renamed or moved, delete the earlier one"),
 			"spec.bucketName: bucket %s exists and does not belong to this claim", s.Bucket)
 	case s.Granted && !s.markerMatches():
-		return blockedUntil(ReasonNotOwned, "create the claim again to use that one",
+		return blockedUntil(ReasonNotOwned, advice.Do("create the claim again to use that one"),
 			"bucket %s was deleted, and another one has its name", s.Bucket)
 	case s.Granted && !s.wasBound() && s.config.customGrant:
 		return blocked(kit.ReasonInvalidSpec, "%s: a claim cannot set the policy of a bucket that it did not create", configField+bucketconfig.BucketPolicy)
@@ -171,7 +172,7 @@ func (s state) checkBucketOwner() error {
 		return blocked(kit.ReasonInvalidSpec, "%s: cannot change for a bucket that the claim did not create", ownerField)
 	case s.successor == nil && hasOrHadBucketOwner:
 		// The claim must not create this user, even after the field was removed: it would get whatever policies grant to that name.
-		return blockedUntil(child.ReasonNotFound, "create it, or correct the field",
+		return blockedUntil(child.ReasonNotFound, advice.Do("create it, or correct the field"),
 			"%s: the store has no user %q", ownerField, s.successorID())
 	case s.config.BucketOwner == "":
 		return nil
@@ -260,6 +261,16 @@ func asOwner(ctx context.Context, store *objectstore.Store, bucket *admin.Bucket
 	return store.S3(key), err
 }
 
+// chownRemedy says how an administrator gives the bucket and its objects to the successor.
+func (s state) chownRemedy() advice.Remedy {
+	if s.site == nil {
+		return advice.Do("have the store's provider make %s the owner of bucket %s and of its objects", s.successorID(), s.Bucket)
+	}
+	return advice.Do("have an administrator change their owner").Plugin(s.Store.Namespace,
+		"radosgw-admin bucket chown --bucket=%s --uid=%s --rgw-realm=%s --rgw-zonegroup=%s --rgw-zone=%s",
+		s.Bucket, s.successorID(), s.site.Realm, s.site.Group, s.site.Zone)
+}
+
 // handOver plans the next step in making the successor the claim's user: first the link of the bucket, then the removal of the
 // generated user. Linking a bucket does not change who owns its objects, so the operator links only empty buckets.
 func (s state) handOver() (plan kit.Plan) {
@@ -268,9 +279,8 @@ func (s state) handOver() (plan kit.Plan) {
 		// After the link, the owner's name no longer proves that the claim created the bucket. The marker does.
 		plan.Do = edit(s.desiredOB, func(ob *objectBucket) { ob.Spec.AdditionalState[stateMarker] = s.bucket.Marker })
 		if s.objectCount() > 0 {
-			plan.Err = blocked(kit.ReasonInvalidSpec,
-				"%s: the new owner could not read the existing objects; an administrator must run radosgw-admin bucket chown --bucket=%s --uid=%s",
-				configField+bucketconfig.BucketOwner, s.Bucket, next)
+			plan.Err = blockedUntil(kit.ReasonInvalidSpec, s.chownRemedy(),
+				"%s: the new owner could not read the existing objects", configField+bucketconfig.BucketOwner)
 			return plan
 		}
 

@@ -9,8 +9,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -20,8 +22,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// keepForGood is the hint that ends every wait of a kept bucket without a loss.
-const keepForGood = "to leave the bucket in the store for good, set spec.reclaimPolicy of this ObjectBucket to Retain"
+// keepForGood ends every wait of a kept bucket without a loss.
+var keepForGood = advice.Do("to leave the bucket in the store for good, set spec.reclaimPolicy of this ObjectBucket to Retain")
 
 // DefineExpiry returns the controller that purges kept buckets when their time is over. It serves the same stores as Define.
 // Until then, a kept bucket costs one timer, and no request.
@@ -155,9 +157,9 @@ func (expiry) Plan(ob *objectBucket, observed keptState) kit.Plan {
 	switch {
 	case len(observed.users) > 0:
 		return kit.Plan{Wait: &kit.Wait{
-			Reason: kit.ReasonHasDependents, Blocked: true, For: time.Minute,
+			Reason: kit.ReasonHasDependents, Severity: cephv1.Blocked, For: time.Minute,
 			Message: "bucket " + record.Bucket() + " is not purged while it is used or asked for by ObjectBucketClaim " + kit.Few(observed.users),
-			Hint:    keepForGood + "; to let its objects be deleted, delete those claims",
+			Remedy:  keepForGood.Then("to let its objects be deleted, delete those claims"),
 		}}
 	case record.Purging():
 		return observed.pinToStore(observed.planPurge())
@@ -183,9 +185,9 @@ func (s keptState) planPurge() (plan kit.Plan) {
 	// another Kubernetes cluster.
 	case hasGeneratedUser && len(rgwuser.Revoke(s.user)) > 0:
 		plan.Wait = &kit.Wait{
-			Reason: ReasonKeyInUse, Blocked: true, For: resync,
+			Reason: ReasonKeyInUse, Severity: cephv1.Blocked, For: resync,
 			Message: "bucket " + s.Bucket + " is not purged, because its user " + s.User + " has a key again",
-			Hint:    keepForGood + "; to let its objects be deleted, remove that key",
+			Remedy:  keepForGood.Then("to let its objects be deleted, remove that key"),
 		}
 	case sameBucket && s.objectCount() > purgeBatch:
 		// One large bucket at a time leaves the store's other request slots free.

@@ -111,7 +111,7 @@ func (s state) keepBucket() objectstore.Change {
 	return objectstore.Change{What: "keeping bucket " + s.Bucket, Run: func(ctx context.Context, _ *objectstore.Store) error {
 		err := kit.Write(ctx, write)
 		if apierrors.IsForbidden(err) || apierrors.IsMethodNotSupported(err) { // as while the CRD is being deleted
-			return blockedUntil(ReasonNotKept, "let the operator create ObjectBuckets, or empty the bucket",
+			return blockedUntil(ReasonNotKept, advice.Do("let the operator create ObjectBuckets, or empty the bucket"),
 				"bucket %s and its key stay, because the bucket cannot be recorded as kept: %v", s.Bucket, err)
 		}
 		return err
@@ -147,9 +147,9 @@ func (s state) checkKeptLimit() error {
 		return nil
 	}
 
-	hint := advice.Format("wait until they expire, or have an administrator raise "+names.KeepDeletedLimitAnnotation+" on the StorageClass, "+
-		"or purge those that nobody needs; to list them, run kubectl castellan -n %s bucket ls", s.claim.Namespace)
-	return blockedUntil(ReasonKeptLimit, string(hint),
+	remedy := advice.Do("wait until they expire, or have an administrator raise "+names.KeepDeletedLimitAnnotation+" on the StorageClass").
+		Then("or purge those that nobody needs; to list them").Plugin(s.claim.Namespace, "bucket ls")
+	return blockedUntil(ReasonKeptLimit, remedy,
 		"the buckets of this namespace's deleted claims count as %s, and StorageClass %s allows no new bucket from %s",
 		kit.Bytes(total), s.class.Name, kit.Bytes(limit))
 }

@@ -22,6 +22,7 @@ import (
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -67,6 +68,8 @@ type state struct {
 	desiredOB *objectBucket
 	config    config
 
+	// site is the realm, zone group and zone for radosgw-admin. It is set only while the owner changes, and only for a local store.
+	site *rgw.Site
 	// endpoint is the address to publish to applications. Binding.Endpoint is the StorageClass parameter, and usually empty.
 	endpoint objectstore.Endpoint
 	// bucket is the bucket in RGW that has the name Binding.Bucket, or nil. It may belong to someone else.
@@ -150,12 +153,12 @@ func (c *controller) Observe(ctx context.Context, obc *bucketClaim) (state, erro
 
 // blocked returns an error that ends the reconcile with a wait which needs someone to act.
 func blocked(reason, format string, args ...any) error {
-	return blockedUntil(reason, "", format, args...)
+	return blockedUntil(reason, nil, format, args...)
 }
 
 // blockedUntil is like blocked, and names the remedy.
-func blockedUntil(reason, hint, format string, args ...any) error {
-	return kit.Waiting(kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Hint: hint, Blocked: true})
+func blockedUntil(reason string, remedy advice.Remedy, format string, args ...any) error {
+	return kit.Waiting(kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Remedy: remedy, Severity: cephv1.Blocked})
 }
 
 // observeObjects reads the claim's Kubernetes objects, and derives observed.desiredOB and observed.Binding from them.
@@ -189,18 +192,19 @@ func (c *controller) observeObjects(ctx context.Context, observed *state) (err e
 	case observed.deleting() && !ofThisClaim:
 		return nil
 	case ofEarlierClaim:
-		return blocked(child.ReasonConflict,
-			"metadata.name: %s belongs to an earlier claim of this name; an administrator can remove its spec.claimRef.uid to bind it to this one: "+
-				`kubectl patch objectbucket %s --type=merge -p '{"spec":{"claimRef":{"uid":null}}}'`, kit.Name(ob), ob.Name)
+		rebind := advice.Do("an administrator can bind it to this one").
+			Command(`kubectl patch objectbucket %s --type=merge -p '{"spec":{"claimRef":{"uid":null}}}'`, ob.Name)
+		return blockedUntil(child.ReasonConflict, rebind, "metadata.name: %s belongs to an earlier claim of this name", kit.Name(ob))
 	case observed.address != "" && addressErr != nil:
-		return blocked(kit.ReasonInvalidSpec, "spec.storageClassName: parameter endpoint: %v. An administrator must recreate the StorageClass", addressErr)
+		return blockedUntil(kit.ReasonInvalidSpec, advice.Do("an administrator must recreate the StorageClass"),
+			"spec.storageClassName: parameter endpoint: %v", addressErr)
 	case ob != nil && storeUnknown:
-		return blocked(ReasonNoClass, "%s does not record its store; recreate StorageClass %s with the parameter objectStoreName",
-			kit.Name(ob), ob.Spec.StorageClassName)
+		return blockedUntil(ReasonNoClass, advice.Do("recreate StorageClass %s with the parameter objectStoreName", ob.Spec.StorageClassName),
+			"%s does not record its store", kit.Name(ob))
 	case ob != nil:
 		observed.desiredOB = ob.DeepCopy()
 	case observed.class == nil:
-		return blockedUntil(ReasonNoClass, "create it, or correct the field",
+		return blockedUntil(ReasonNoClass, advice.Do("create it, or correct the field"),
 			"spec.storageClassName: StorageClass %q does not exist", obc.Spec.StorageClassName)
 	case storeUnknown:
 		return kit.Terminal("spec.storageClassName", "%s has no parameter objectStoreName", kit.Name(observed.class))
@@ -366,6 +370,12 @@ func (c *controller) observeGateway(ctx context.Context, observed *state) error 
 		successor := ptr.Deref(observed.successor, admin.User{})
 		otherSpelling := successor.ID != observed.successorID() // RGW accepts several spellings of an ID, such as "$name"
 		observed.successorReserved = rgwuser.Internal(store, successor.ID, &successor) || refusal.UserName(successor.ID) != nil || otherSpelling
+
+		if !store.Object.Spec.IsExternal() {
+			if observed.site, err = bucketnames.SiteOf(ctx, c.reader.Live, store.Object); err != nil {
+				return err
+			}
+		}
 	}
 
 	return observed.observeSettings(ctx, store)

@@ -82,7 +82,7 @@ func (s state) mayTakeOver(ctx context.Context, from client.Reader) (bool, error
 		return false, kit.Waiting(kit.Wait{
 			Reason: ReasonPurging, For: 5 * time.Second,
 			Message: "spec.bucketName: an earlier bucket " + s.Bucket + " is being deleted",
-			Hint:    "if this lasts, choose another name, or have an administrator run kubectl castellan bucket ls",
+			Remedy:  advice.Do("choose another name"),
 		})
 	// The claim gets the key of the bucket's owner, so that must be a user for claims, or the one that the claim asks for.
 	case !hasGeneratedName(s.bucket.Owner) && s.bucket.Owner != s.config.BucketOwner:
@@ -90,10 +90,10 @@ func (s state) mayTakeOver(ctx context.Context, from client.Reader) (bool, error
 	case s.keptWithItsUser() && record.Claim().Namespace == s.claim.Namespace, s.class.Annotations[consent] == s.Bucket:
 		return true, nil
 	}
-	return false, blockedUntil(ReasonNotOwned,
-		string(advice.Format("choose another name, or have an administrator check that its data is this namespace's, and then run: "+
-			"kubectl annotate storageclass %s %s=%s "+names.FieldManagerFlag, s.class.Name, consent, s.Bucket)),
-		"spec.bucketName: bucket %s exists and belongs to user %s", s.Bucket, s.bucket.Owner)
+	remedy := advice.Do("choose another name").
+		Then("or have an administrator check that its data is this namespace's, and then consent").
+		Command("kubectl annotate storageclass %s %s=%s "+names.FieldManagerFlag, s.class.Name, consent, s.Bucket)
+	return false, blockedUntil(ReasonNotOwned, remedy, "spec.bucketName: bucket %s exists and belongs to user %s", s.Bucket, s.bucket.Owner)
 }
 
 // keptWithItsUser reports whether the bucket is kept, and still belongs to the user in its record. An administrator may have

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -93,10 +93,11 @@ func (s state) inheritedKeys() []string {
 
 // condition returns SettingsIgnored, which is absent if every key has an effect.
 func (c config) condition() kit.Condition {
-	if len(c.ignored) == 0 {
-		return kit.Condition{Type: names.ConditionSettingsIgnored}
+	var problems []cephv1.Problem
+	for _, message := range c.ignored {
+		problems = append(problems, cephv1.Problem{Reason: "NoEffect", Severity: cephv1.Warning, Message: message})
 	}
-	return kit.Condition{Type: names.ConditionSettingsIgnored, Status: metav1.ConditionTrue, Reason: "NoEffect", Message: kit.FewOf(c.ignored, "; ")}
+	return kit.Reporting(names.ConditionSettingsIgnored, problems...)
 }
 
 // itemPending is among the managed items while they are being changed. No spec has this item, so an interrupted change is

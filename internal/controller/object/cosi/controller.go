@@ -3,7 +3,6 @@
 package cosi
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -17,6 +16,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -74,8 +74,8 @@ type state struct {
 	run bool
 	// unmet is the wait for a missing CRD or ServiceAccount, or nil.
 	unmet *kit.Wait
-	// diagnosis says why the Deployment has not rolled out, or is "".
-	diagnosis string
+	// diagnosis says why the Deployment has not rolled out, or is nil.
+	diagnosis *cephv1.Problem
 	settings  settings.Settings
 }
 
@@ -126,14 +126,14 @@ func (c controller) prerequisites(ctx context.Context, namespace string) (*kit.W
 		served, err := c.served(api.WithKind(kind))
 		if err != nil || !served {
 			return &kit.Wait{Reason: ReasonCRDsMissing, Message: "kind " + kind + " of " + api.String() + " is not installed",
-				Hint: "install the COSI CRDs and controller, version v0.2", Blocked: true, For: poll}, err
+				Remedy: advice.Do("install the COSI CRDs and controller, version v0.2"), Severity: cephv1.Blocked, For: poll}, err
 		}
 	}
 
 	found, err := kube.Get(ctx, c.reader.Live, kit.Key{Namespace: namespace, Name: account}, &corev1.ServiceAccount{})
 	if err != nil || !found {
 		return &kit.Wait{Reason: ReasonServiceAccountNotFound, Message: "ServiceAccount " + account + " does not exist",
-			Hint: "set enableCOSI in the chart rook-ceph or apply cosi.yaml from the release's manifests", Blocked: true, For: poll}, err
+			Remedy: advice.Do("set enableCOSI in the chart rook-ceph or apply cosi.yaml from the release's manifests"), Severity: cephv1.Blocked, For: poll}, err
 	}
 	return nil, nil
 }
@@ -160,19 +160,17 @@ func (c controller) Plan(driver *cephv1.CephCOSIDriver, observed state) kit.Plan
 		want := deployment(driver, c.reader.Operator, observed)
 		plan.Apply = []kit.Object{want}
 		if observed.deployment == nil || !pods.UpToDate(observed.deployment, want) || !kube.RolledOut(observed.deployment) {
-			plan.Wait = &kit.Wait{
-				Reason:  ReasonNotReady,
-				Message: cmp.Or(observed.diagnosis, "Deployment "+driver.Name+" is not ready"),
-				Hint:    cephv1.HintOf(observed.diagnosis),
-				Blocked: observed.diagnosis != "",
-				For:     poll,
+			plan.Wait = &kit.Wait{Reason: ReasonNotReady, Message: "Deployment " + driver.Name + " is not ready", For: poll}
+			if observed.diagnosis != nil {
+				plan.Wait.Severity = cephv1.Blocked
+				plan.Wait.Problem = plan.Wait.Because(observed.diagnosis)
 			}
 		}
 	}
 
 	plan.Conditions = available(metav1.ConditionTrue, ReasonRunning, "driver "+driverPrefix+".ceph.objectstorage.k8s.io is running")
 	if plan.Wait != nil {
-		plan.Conditions = available(metav1.ConditionFalse, plan.Wait.Reason, plan.Wait.Message)
+		plan.Conditions = []kit.Condition{kit.Reporting(names.ConditionAvailable, plan.Wait.Problems()...)}
 	}
 	return plan
 }

@@ -21,6 +21,7 @@ import (
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -266,15 +267,14 @@ func (*notifications) Plan(notification *cephv1.CephBucketNotification, observed
 		plan.Err = err
 	case observed.topic == nil:
 		plan.Wait = child.Blocked(ReasonNoTopic, fmt.Sprintf("spec.topic: CephBucketTopic %q does not exist", notification.Spec.Topic),
-			"create it, or correct the field")
+			advice.Do("create it, or correct the field"))
 	case want.Topic == "" || !storeRecorded(topic):
-		plan.Wait = &kit.Wait{Reason: ReasonNoTopic, Message: "spec.topic: CephBucketTopic " + topic.Name + " is not ready",
-			Hint: "run kubectl castellan -n " + notification.Namespace + " why cephbuckettopic/" + topic.Name}
+		plan.Wait = &kit.Wait{Reason: ReasonNoTopic, Message: "spec.topic: CephBucketTopic " + topic.Name + " is not ready"}
 	}
 	// An invalid spec or a topic that is not ready stops only the attaching. Entries are still removed.
 	mayAttach := plan.Err == nil && plan.Wait == nil
 	if len(observed.unusable) > 0 {
-		plan.Await(child.Blocked(ReasonNoClaim, kit.FewOf(observed.unusable, "; "), ""))
+		plan.Await(child.Blocked(ReasonNoClaim, kit.FewOf(observed.unusable, "; "), nil))
 	}
 
 	// An entry for the previous topic is removed even if the new topic is not usable, because another namespace can now
@@ -331,7 +331,7 @@ func (s state) plan(notification *cephv1.CephBucketNotification, attach func(*bu
 			failures = append(failures, kit.Plan{Err: target.err})
 		case target.claimed() && attach != nil && target.bucket == nil:
 			plan.Await(child.Blocked(ReasonNoClaim, "bucket "+path.Base(id)+" does not exist",
-				"for the cause, run kubectl castellan -n "+notification.Namespace+" why obc/NAME with the name of its bucket claim"))
+				advice.Do("fix what its bucket claim reports")))
 		case target.claimed() && attach != nil:
 			for _, change := range attach(target.bucket) {
 				changes = append(changes, inStore{change, target.store})
@@ -348,7 +348,7 @@ func (s state) plan(notification *cephv1.CephBucketNotification, attach func(*bu
 
 	if len(omitted) > 0 {
 		plan.Await(child.Blocked(ReasonNoClaim, "the notification is not attached to "+kit.Few(omitted)+", because its annotation "+
-			names.BucketsAnnotation+" is full", "label their claims for a second CephBucketNotification"))
+			names.BucketsAnnotation+" is full", advice.Do("label their claims for a second CephBucketNotification")))
 	}
 
 	// The buckets are recorded before they are changed, so that an interruption leaves no entry that nothing would remove.

@@ -26,6 +26,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -180,11 +181,11 @@ func (c *topics) Observe(ctx context.Context, resource *cephv1.CephBucketTopic, 
 	case objectstore.NotFound(err):
 		return observed, kit.Waiting(*child.Blocked(objectstore.ReasonNotFound,
 			fmt.Sprintf("spec.objectStoreName: CephObjectStore %s does not exist", storeOf(resource)),
-			"create it, or correct the field"))
+			advice.Do("create it, or correct the field")))
 	case store == nil:
 		return observed, err
 	case !objectstore.Serves(store.Object, "notifications") || !objectstore.Serves(store.Object, "s3"):
-		return observed, kit.Waiting(*child.Blocked(kit.ReasonInvalidSpec, "spec.objectStoreName: the store's spec.protocols must enable s3 and notifications", ""))
+		return observed, kit.Waiting(*child.Blocked(kit.ReasonInvalidSpec, "spec.objectStoreName: the store's spec.protocols must enable s3 and notifications", nil))
 	}
 
 	notAllowed := child.AwaitAllowed(store.Object, resource.Namespace, "spec.objectStoreNamespace")

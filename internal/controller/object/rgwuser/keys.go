@@ -11,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -205,9 +207,9 @@ func (c Credentials) supplyKey(key rgw.Key) kit.Action {
 
 		err := set.InMasterFirst().Run(ctx, store)
 		if objectstore.HasCode(err, "AccessDenied") {
-			return kit.Waiting(kit.Wait{Reason: ReasonAdminLacksCapability, Blocked: true, For: time.Minute,
+			return kit.Waiting(kit.Wait{Reason: ReasonAdminLacksCapability, Severity: cephv1.Blocked, For: time.Minute,
 				Message: "spec.keys: the store's admin user may not write metadata, which keeps a secret key out of the gateway's log",
-				Hint:    "have the store's provider run radosgw-admin caps add --caps='metadata=*;zone=read' with the --uid of that user"})
+				Remedy:  advice.Do("have the store's provider give that user the capabilities metadata=* and zone=read")})
 		}
 		return err
 	}}

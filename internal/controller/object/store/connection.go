@@ -44,7 +44,7 @@ func (c *controller) observeGateways(ctx context.Context, observed *state) {
 		observed.probeWait = &waiting.Wait
 		observed.probeWait.For = 2 * time.Second
 	} else if err != nil {
-		observed.probeWait = &kit.Wait{Reason: ReasonGatewayError, Message: err.Error(), Blocked: true, For: poll / 2}
+		observed.probeWait = &kit.Wait{Reason: ReasonGatewayError, Message: err.Error(), Severity: cephv1.Blocked, For: poll / 2}
 	}
 	observed.keysRejected = errors.Is(err, objectstore.ErrKeysRejected)
 }

@@ -27,6 +27,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
@@ -110,14 +111,14 @@ type state struct {
 	budget     *policyv1.PodDisruptionBudget
 	pods       []corev1.Pod
 	lostPods   daemons.LostPods
-	// keptHint is the result of keptBucketsHint. It is read only during a deletion.
-	keptHint string
+	// keptRemedy is the result of keptBucketsRemedy. It is read only during a deletion.
+	keptRemedy advice.Remedy
 	// probeWait is why the gateways do not answer, or nil.
 	probeWait *kit.Wait
 	// keysRejected means that the gateways answer, but do not accept the connection's keys.
 	keysRejected bool
 	// vaultProblem is what endangers the access to encrypted objects, or nil.
-	vaultProblem *kit.Wait
+	vaultProblem *cephv1.Problem
 	// now is when the user's Secrets were read.
 	now time.Time
 
@@ -198,7 +199,7 @@ func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore,
 		if observed.contents.blockers, err = c.otherDependents(ctx, store); err != nil {
 			return observed, err
 		}
-		observed.keptHint = keptBucketsHint(ctx, c.reader.Live, store)
+		observed.keptRemedy = keptBucketsRemedy(ctx, c.reader.Live, store)
 	}
 
 	// An external store has no pools, realm or gateways in this cluster.
@@ -368,7 +369,7 @@ func (s state) planInvalidConfig() kit.Plan {
 	plan := invalidSpec(kit.FewOf(s.Config.Problems, "; "))
 	if s.Config.Missing.HasAll(s.Config.Problems...) {
 		plan.Wait.Reason = child.ReasonNotFound
-		plan.Wait.Hint = "create it, or correct the field"
+		plan.Wait.Remedy = advice.Do("create it, or correct the field")
 	}
 
 	if s.Store.Spec.Gateway.ServingCertificateSecret() != "" && !s.Store.Spec.IsExternal() {
@@ -428,5 +429,5 @@ func refused(plan kit.Plan) bool { return plan.Err != nil || plan.Wait != nil }
 
 // invalidSpec is a wait and not a terminal error, because the remedy may be in a Secret or in Ceph.
 func invalidSpec(message string) kit.Plan {
-	return kit.Plan{Wait: &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: message, Blocked: true, For: poll / 2}}
+	return kit.Plan{Wait: &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: message, Severity: cephv1.Blocked, For: poll / 2}}
 }

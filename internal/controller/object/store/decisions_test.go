@@ -58,7 +58,7 @@ func (f *deleted) teardown(t *testing.T) (kit.Plan, error) {
 	switch f.Kind {
 	case "Dependents":
 		found, err := (&controller{reader: access.Reader{Live: f.Reader(f.Claim, f.Namesake)}}).otherDependents(ctx, f.Store)
-		return kit.Plan{Wait: found.Wait("")}, err
+		return kit.Plan{Wait: found.Wait(nil)}, err
 	case "Group":
 		return (&groupController{}).Teardown(nil, access.Cluster{}, groupState{storage: f.storage}), nil
 	case "Realm":

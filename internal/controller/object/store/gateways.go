@@ -202,11 +202,10 @@ func (s state) unavailable() *kit.Wait {
 		return nil
 	}
 
-	cause := diagnose.Deployment(s.deployment, s.pods)
-	return &kit.Wait{
-		Reason:  ReasonNoGateway,
-		Message: cmp.Or(cause, "no pod of Deployment "+s.deployment.Name+" is ready"),
-		Hint:    cephv1.HintOf(cause),
-		Blocked: cause != "",
+	wait := &kit.Wait{Reason: ReasonNoGateway, Message: "no pod of Deployment " + s.deployment.Name + " is ready"}
+	if cause := diagnose.Deployment(s.deployment, s.pods); cause != nil {
+		wait.Severity = cephv1.Blocked
+		wait.Problem = wait.Because(cause)
 	}
+	return wait
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -62,27 +64,27 @@ func (s *storage) observeLastCopies(ctx context.Context, commander ceph.Commande
 	if s.sharesBuckets() {
 		s.contents.uncopied = len(buckets) > 0
 	} else {
-		s.contents.blockers.Add("bucket", buckets...)
+		s.contents.blockers.Add(kit.Blocker{Kind: "bucket", Names: buckets})
 	}
 	return err
 }
 
 // awaitOtherZones returns the wait of a zone or of its last store for the other zones, or nil. remedy is how to get the zone's
 // objects copied.
-func (s storage) awaitOtherZones(remedy string) *kit.Wait {
+func (s storage) awaitOtherZones(remedy advice.Remedy) *kit.Wait {
 	// The followers come first: a master must hand over its role before there is anyone to copy to.
 	var followers kit.Blockers
-	followers.Add("zone", s.contents.followers...)
+	followers.Add(kit.Blocker{Kind: "zone", Names: s.contents.followers, Empty: true})
 	if len(followers) > 0 || !s.contents.uncopied {
-		return followers.Wait("keep the other zones by making one of them the master: docs/guides/object-multisite.md#fail-over; " +
-			"deleting them gives up the objects that only they have")
+		return followers.Wait(advice.Do("keep the other zones by making one of them the master").Guide(multisiteGuide + "#fail-over").
+			Then("deleting them gives up the objects that only they have"))
 	}
 
 	group := s.realm.Committed()
 	master := group.Find("zones", "id", group.Text("master_zone")).Text("name")
 	return &kit.Wait{
-		Reason: ReasonNotCopied, Blocked: true, BlocksDeletion: true, For: 5 * time.Second,
+		Reason: ReasonNotCopied, Severity: cephv1.Blocked, BlocksDeletion: true, For: 5 * time.Second,
 		Message: fmt.Sprintf("zone %s may have objects that master zone %s lacks", s.site.Zone, master),
-		Hint:    remedy + ", or annotate the CephObjectZone with " + names.ForceDeletionAnnotation + "=true to give up those objects",
+		Remedy:  remedy.Then("or annotate the CephObjectZone with " + names.ForceDeletionAnnotation + "=true to give up those objects"),
 	}
 }

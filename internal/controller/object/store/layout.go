@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
@@ -49,9 +51,9 @@ func (s storage) layout() spec.Layout {
 func scan(ctx context.Context, commander ceph.Commander, at rgw.Location, limit int) ([]ceph.Object, error) {
 	objects, err := at.List(ctx, commander, limit)
 	if ceph.Unreachable(err) && at.Namespace() != "" {
-		err = kit.Waiting(kit.Wait{Reason: ReasonScanTimeout, Blocked: true, For: 30 * time.Minute,
+		err = kit.Waiting(kit.Wait{Reason: ReasonScanTimeout, Severity: cephv1.Blocked, For: 30 * time.Minute,
 			Message: fmt.Sprintf("cannot list %s: the pool is very large or has inactive PGs", at),
-			Hint:    "keep the placement or storage class; to delete the store, set spec.sharedPools.preserveRadosNamespaceDataOnDelete"})
+			Remedy:  advice.Do("keep the placement or storage class; to delete the store, set spec.sharedPools.preserveRadosNamespaceDataOnDelete")})
 	}
 	return objects, err
 }

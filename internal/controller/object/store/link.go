@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -126,17 +127,19 @@ func (l link) authenticatedEndpoints(endpoints []string) (verified []string) {
 	return verified
 }
 
+const multisiteGuide = "guides/object-multisite.md"
+
 // noMaster returns the wait for a master zone that cannot be reached.
 func noMaster(have rgw.State, err error) *kit.Wait {
-	return &kit.Wait{Reason: ReasonNoMaster, Blocked: true, For: retry,
+	return &kit.Wait{Reason: ReasonNoMaster, Severity: cephv1.Blocked, For: retry,
 		Message: fmt.Sprintf("cannot reach master zone %s: %v", have.Master().Text("name"), err),
-		Hint:    "it needs a running CephObjectStore and, from another Kubernetes cluster, spec.customEndpoints"}
+		Remedy:  advice.Do("it needs a running CephObjectStore and, from another Kubernetes cluster, spec.customEndpoints")}
 }
 
 // missing returns the wait for a resource that field names and that does not exist.
 func missing(reason, field, kind, name string) *kit.Wait {
-	return &kit.Wait{Reason: reason, Message: fmt.Sprintf("%s: %s %q does not exist", field, kind, name), Blocked: true,
-		Hint: "create it, or correct the field"}
+	return &kit.Wait{Reason: reason, Message: fmt.Sprintf("%s: %s %q does not exist", field, kind, name), Severity: cephv1.Blocked,
+		Remedy: advice.Do("create it, or correct the field")}
 }
 
 // lookup reads the resource of the given name in the namespace of from. It returns nil if there is none, or if the name is
@@ -160,8 +163,7 @@ func awaitRealm(field, name string, realm *cephv1.CephObjectRealm, have rgw.Stat
 	status := ptr.Deref(realm.Status, cephv1.Status{})
 	ready := status.Phase == cephv1.ConditionReady && status.ObservedGeneration == realm.Generation
 	if !ready || have.Period == nil {
-		return &kit.Wait{Reason: ReasonNoRealm, Message: "CephObjectRealm " + name + " is not ready", For: retry,
-			Hint: "run kubectl castellan -n " + realm.Namespace + " why cephobjectrealm/" + name}
+		return &kit.Wait{Reason: ReasonNoRealm, Message: "CephObjectRealm " + name + " is not ready", For: retry}
 	}
 	return nil
 }

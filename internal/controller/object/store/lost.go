@@ -63,7 +63,7 @@ func (s *storage) observeLosses(ctx context.Context, live client.Reader, owner k
 	}
 
 	var affected kit.Blockers
-	affected.Add("ObjectBucketClaim", claims...)
+	affected.Add(kit.Blocker{Kind: "ObjectBucketClaim", Names: claims})
 	s.lossWait = s.losses.Wait(owner, affected)
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
@@ -50,8 +51,7 @@ func (s state) isZoneMember() bool { return s.Store.Spec.IsMultisite() && !s.Sto
 func (s state) secondary() bool { return s.isZoneMember() && s.realm != nil && s.realm.Secondary() }
 
 func zoneNotReady(name string) *kit.Wait {
-	return &kit.Wait{Reason: ReasonZoneNotReady, Message: "CephObjectZone " + name + " is not ready", For: retry,
-		Hint: "run kubectl castellan why cephobjectzone/" + name}
+	return &kit.Wait{Reason: ReasonZoneNotReady, Message: "CephObjectZone " + name + " is not ready", For: retry}
 }
 
 // observeSite determines the realm, zone group and zone of a store.
@@ -118,8 +118,8 @@ func observeMembership(ctx context.Context, observed *state, cluster access.Clus
 	case steppingDown(observed.zone, *observed.realm):
 		observed.stepDownWait = &kit.Wait{Reason: ReasonSteppingDown, For: stepDownInterval,
 			Message: "the gateways are stopped until zone " + observed.site.Zone + " has the period of its successor as the master",
-			Hint: "if kubectl castellan multisite failover was interrupted, run it again; only if no other zone has been promoted, you can cancel it " +
-				"by removing the annotation " + names.StepDownAnnotation + " from the CephObjectZone"}
+			Remedy: advice.Do("if the failover was interrupted, run its command again").Guide(multisiteGuide + "#fail-over").
+				Then("only if no other zone has been promoted, you can cancel it by removing the annotation " + names.StepDownAnnotation + " from the CephObjectZone")}
 	}
 	return nil
 }
@@ -198,7 +198,7 @@ func (c *controller) observeMasterAdmin(ctx context.Context, observed *state, _ 
 
 	observed.adminWait = &kit.Wait{Reason: ReasonAwaitingSync, For: 2 * time.Second,
 		Message: fmt.Sprintf("waiting for user %s to arrive from master zone %s", objectstore.AdminUser, observed.realm.Master().Text("name")),
-		Hint:    observed.stalledMetadataHint(observed.Store.Namespace)}
+		Remedy:  observed.stalledMetadataRemedy(observed.Store.Namespace)}
 	if objectstore.HasCode(err, "NoSuchUser") {
 		observed.createAdminAt = master
 	} else if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -134,9 +135,9 @@ func (s state) planRealm() kit.Plan {
 		plan = s.updateRealm()
 	} else if s.deployment != nil && s.realm.Zone == nil {
 		// Buckets refer to their zone group by ID, so a new one would not serve them.
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoZone, Blocked: true, For: time.Minute,
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoZone, Severity: cephv1.Blocked, For: time.Minute,
 			Message: fmt.Sprintf("the store has gateways, but zone %s is missing from pool %s", s.Store.Name, rgw.RootPool),
-			Hint:    "restore it, or delete Deployment " + s.deployment.Name + " to create a new zone"}}
+			Remedy:  advice.Do("restore it, or delete Deployment %s to create a new zone", s.deployment.Name)}}
 	}
 
 	if !s.operable() {

@@ -15,6 +15,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -105,7 +106,7 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 	s.realms = realms.Items
 
 	s.neighbors = s.findNeighbors(owner, blockPools.Items)
-	s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, s.ownPools()...)
+	s.pools, err = pools.Observe(ctx, cluster.Ceph, cluster.Object, s.ownPools()...)
 	s.pools.AddStatus(ctx, cluster.Object, cluster.Pods.CephVersion)
 	s.pools.Releasing = !owner.GetDeletionTimestamp().IsZero()
 	return err
@@ -250,16 +251,15 @@ func (s storage) unusablePools() kit.Plan {
 		return kit.Plan{}
 	}
 
-	wait := &kit.Wait{Reason: ReasonNoPool, Message: kit.FewOf(missing, "; "), Blocked: true, For: 3 * time.Second}
-
-	wait.Hint = "create a CephBlockPool of that name, or correct the field"
+	wait := &kit.Wait{Reason: ReasonNoPool, Message: kit.FewOf(missing, "; "), Severity: cephv1.Blocked, For: 3 * time.Second}
+	wait.Remedy = advice.Do("create a CephBlockPool of that name, or correct the field")
 
 	// Without a default placement, the zone falls back to dedicated pools. If the spec has only placements, those pools are
 	// reported missing, but the user's mistake is the missing default.
 	_, hasDefault := s.want.SharedPools.DefaultPlacement()
 	onlyPlacements := len(own) == 0 && len(s.want.SharedPools.PoolPlacements) > 0
 	if onlyPlacements && !hasDefault {
-		wait.Hint = "set default: true on one of spec.sharedPools.poolPlacements; the name default is not enough"
+		wait.Remedy = advice.Do("set default: true on one of spec.sharedPools.poolPlacements; the name default is not enough")
 	}
 	return kit.Plan{Wait: wait}
 }

@@ -12,6 +12,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
@@ -191,22 +192,22 @@ func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Clust
 	case pull && spec.EndpointHost(realm.Spec.Pull.Endpoint) == "":
 		return kit.Plan{Err: kit.Terminal(field, spec.EndpointFormat)}
 	case observed.realm.Period == nil && len(observed.joinedZones) > 0:
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoRealm, Blocked: true,
-			Hint:    "restore the pool to keep the zones; deleting them gives up the objects that no other site has copied",
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoRealm, Severity: cephv1.Blocked,
+			Remedy:  advice.Do("restore the pool to keep the zones; deleting them gives up the objects that no other site has copied"),
 			Message: fmt.Sprintf("the realm is missing from pool %s, but still has CephObjectZone %s", rgw.RootPool, kit.Few(observed.joinedZones))}}
 	case !observed.newKey.IsZero():
 		secret := cephx.Opaque(cluster.Pods, observed.link.secretName(), rgw.RealmKeys{Key: observed.newKey}.Data())
 		secret.OwnerReferences = podspec.ChildOwners("CephObjectRealm", realm)
 		plan.Create = append(plan.Create, secret)
 	case observed.link.secret == nil && pull:
-		return kit.Plan{Wait: child.Blocked(child.ReasonNotFound, "spec.pull: "+observed.link.problem(), "copy it from the cluster of the master zone")}
+		return kit.Plan{Wait: child.Blocked(child.ReasonNotFound, "spec.pull: "+observed.link.problem(), advice.Do("copy it from the cluster of the master zone"))}
 	case observed.link.problem() != "" && pull:
 		return invalidSpec("spec.pull: " + observed.link.problem() + "; copy it from the cluster of the master zone")
 	case observed.link.problem() != "":
 		return invalidSpec(observed.link.problem())
 	case observed.pullError != nil:
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoMaster, Message: field + ": " + observed.pullError.Error(), Blocked: true, For: retry,
-			Hint: "check spec.pull.endpoint and Secret " + observed.link.secretName()}}
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoMaster, Message: field + ": " + observed.pullError.Error(), Severity: cephv1.Blocked, For: retry,
+			Remedy: advice.Do("check spec.pull.endpoint and Secret %s", observed.link.secretName())}}
 	case observed.clashingGroup != "":
 		return child.Conflict(field, "the realm has a zone group %s, and so has another realm of this cluster", observed.clashingGroup)
 	}
@@ -230,13 +231,15 @@ func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Clust
 	return plan
 }
 
+// removeZones is the remedy for zones that keep a realm from being deleted. The guide says how to keep their objects.
+var removeZones = advice.Do("remove them from the realm").Guide(multisiteGuide + "#remove-a-zone")
+
 // Teardown implements child.Controller. It removes this cluster's copy of the realm, unless a zone
 // without a CephObjectZone lives here.
 func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster, observed realmState) (plan kit.Plan) {
 	if len(observed.joinedZones) > 0 {
-		var zones kit.Blockers
-		zones.Add("CephObjectZone", observed.joinedZones...)
-		return kit.Plan{Wait: zones.Wait("remove them from the realm: docs/guides/object-multisite.md#remove-a-zone")}
+		zones := kit.Blockers{{Kind: "CephObjectZone", Names: observed.joinedZones, Empty: true}}
+		return kit.Plan{Wait: zones.Wait(removeZones)}
 	}
 
 	if observed.hasLocalZone {

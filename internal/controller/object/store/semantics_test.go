@@ -66,7 +66,7 @@ func TestRookSemantics(t *testing.T) {
 	refusal := func(part string) func(*cephv1.CephObjectStore) any {
 		return func(store *cephv1.CephObjectStore) any {
 			wait := storage{want: impliedZone(store)}.unusablePools().Wait
-			return strings.Contains(wait.Message+wait.Hint, part)
+			return strings.Contains(wait.Message+wait.Hint(), part)
 		}
 	}
 	gatewayHas := func(part string) func(*cephv1.CephObjectStore) any {

@@ -3,9 +3,7 @@ package store
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -63,38 +61,34 @@ func advertisesDirectEndpoint(store *cephv1.CephObjectStore) bool {
 
 // advisories returns the conditions SettingsIgnored and Degraded, which are present only while they apply.
 func (s state) advisories() []kit.Condition {
-	var ignored, shortage []string
+	var ignored []cephv1.Problem
+	ignore := func(message string) {
+		ignored = append(ignored, cephv1.Problem{Reason: ReasonUnsupported, Severity: cephv1.Warning, Message: message})
+	}
 	if s.Store.Spec.Gateway.ReadAffinity != nil && !spec.ReadAffinityWorks(s.Version()) {
-		ignored = append(ignored, "spec.gateway.readAffinity needs Ceph 20.2.1 or later")
+		ignore("spec.gateway.readAffinity needs Ceph 20.2.1 or later")
 	}
 	if security := s.Store.Spec.Security; security != nil && len(security.CipherSuites) > 0 && !spec.CipherSuitesWork(s.Version()) {
-		ignored = append(ignored, "spec.security.cipherSuites has no effect before Ceph 19.2.5 or 20.2.3")
+		ignore("spec.security.cipherSuites has no effect before Ceph 19.2.5 or 20.2.3")
+	}
+
+	// A problem with Vault does not make the store unready, because it still serves unencrypted objects. It comes first,
+	// and so gives the reason.
+	var degraded []cephv1.Problem
+	if s.vaultProblem != nil {
+		degraded = append(degraded, *s.vaultProblem)
 	}
 
 	deployment := s.deployment
 	want := s.Store.Spec.Gateway.EffectiveInstances()
 	if deployment != nil && deployment.Status.ReadyReplicas > 0 && deployment.Status.ReadyReplicas < want {
-		shortage = []string{fmt.Sprintf("%d of %d gateways are ready", deployment.Status.ReadyReplicas, want)}
-		if cause := diagnose.Deployment(deployment, s.pods); cause != "" {
-			shortage = append(shortage, cause)
+		shortage := cephv1.Problem{Reason: ReasonNoGateway, Severity: cephv1.Waiting}
+		shortage.Message = fmt.Sprintf("%d of %d gateways are ready", deployment.Status.ReadyReplicas, want)
+		if cause := diagnose.Deployment(deployment, s.pods); cause != nil {
+			shortage = shortage.Because(cause)
+			shortage.Severity = cephv1.Blocked
 		}
+		degraded = append(degraded, shortage)
 	}
-	degraded := advisory(names.ConditionDegraded, ReasonNoGateway, shortage)
-	degraded.Hint = cephv1.HintOf(degraded.Message)
-
-	// A problem with Vault does not make the store unready, because it still serves unencrypted objects. In Degraded, it takes
-	// precedence over a missing gateway.
-	if problem := s.vaultProblem; problem != nil {
-		degraded = advisory(names.ConditionDegraded, problem.Reason, []string{problem.Message})
-		degraded.Hint = problem.Hint
-	}
-	return []kit.Condition{advisory(names.ConditionSettingsIgnored, ReasonUnsupported, ignored), degraded}
-}
-
-// advisory returns a condition that is absent without messages.
-func advisory(kind, reason string, messages []string) kit.Condition {
-	if len(messages) == 0 {
-		return kit.Condition{Type: kind}
-	}
-	return kit.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: reason, Message: strings.Join(messages, "; ")}
+	return []kit.Condition{kit.Reporting(names.ConditionSettingsIgnored, ignored...), kit.Reporting(names.ConditionDegraded, degraded...)}
 }

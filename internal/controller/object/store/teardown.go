@@ -16,6 +16,7 @@ import (
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
@@ -102,8 +103,8 @@ func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObje
 		}
 	}
 
-	found.Add("ObjectBucketClaim", claims...)
-	found.Add("CephObjectZone", inRealm...)
+	found.Add(kit.Blocker{Kind: "ObjectBucketClaim", Names: claims, Remedy: kit.DeleteThem, Keep: kit.CopyOutOrRetain})
+	found.Add(kit.Blocker{Kind: "CephObjectZone", Names: inRealm, Remedy: removeZones, Empty: true})
 	return found, nil
 }
 
@@ -146,7 +147,7 @@ func (s storage) listBuckets(ctx context.Context, commander ceph.Commander, root
 // addBucketBlockers adds the buckets that are listed at root to the blockers.
 func (s *storage) addBucketBlockers(ctx context.Context, commander ceph.Commander, root rgw.Location) error {
 	names, err := s.listBuckets(ctx, commander, root)
-	s.contents.blockers.Add("bucket", names...)
+	s.contents.blockers.Add(kit.Blocker{Kind: "bucket", Names: names})
 	return err
 }
 
@@ -190,7 +191,7 @@ func observeContents(ctx context.Context, observed *state, cluster access.Cluste
 	}
 
 	// The store's realm is deleted with it, so other zones in that realm block the deletion.
-	found.blockers.Add("zone", observed.realm.Peers(observed.Store.Name)...)
+	found.blockers.Add(kit.Blocker{Kind: "zone", Names: observed.realm.Peers(observed.Store.Name), Remedy: removeZones, Empty: true})
 	if len(found.blockers) > 0 {
 		return nil
 	}
@@ -307,13 +308,12 @@ func (*controller) Teardown(store *cephv1.CephObjectStore, cluster access.Cluste
 
 	// A store whose name is taken deletes nothing in Ceph, and what was found under that name belongs to someone else.
 	if wait := observed.deletionBlocker(); wait != nil && !observed.nameTaken() {
-		wait.Hint += observed.keptHint
 		return kit.Plan{Wait: wait}
 	}
 
 	if !observed.gatewaysStopped() {
 		plan := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: "waiting for the pods of Deployment " + spec.DeploymentName(store) + " to stop"}}
-		plan.Wait.Hint = observed.lostPods.Hint()
+		plan.Wait.Remedy = observed.lostPods.Remedy()
 		if observed.deployment != nil {
 			plan.Delete = []kit.Object{observed.deployment}
 		}
@@ -355,26 +355,29 @@ func (*controller) Teardown(store *cephv1.CephObjectStore, cluster access.Cluste
 func (s state) deletionBlocker() *kit.Wait {
 	found := s.contents
 
-	report := kit.Plan{Wait: found.blockers.Wait("delete them")}
+	// A deletion here is repeated in the other zones, so their copies keep nothing.
+	blockers := found.blockers
 	if s.realm != nil && s.sharesBuckets() {
-		report.Wait = found.blockers.WaitToLeave(s.detachHint())
+		blockers = keptBy(s.detachStep()+", or the other site loses their data too", blockers)
 	}
-	report.Await(s.awaitOtherZones("stop writing to the zone, and fix what the condition Synced of the CephObjectZone reports"))
+
+	report := kit.Plan{Wait: blockers.Wait(kit.DeleteThem.And(s.keptRemedy))}
+	report.Await(s.awaitOtherZones(advice.Do("stop writing to the zone, and fix what the condition Synced of the CephObjectZone reports")))
 
 	if len(found.unknownData) > 0 {
-		report.Await(&kit.Wait{Reason: ReasonUnknownData, Blocked: true, BlocksDeletion: true, For: time.Minute,
+		report.Await(&kit.Wait{Reason: ReasonUnknownData, Severity: cephv1.Blocked, BlocksDeletion: true, For: time.Minute,
 			Message: "the store's metadata may be lost: it lists no buckets, but there are objects in " + kit.Few(found.unknownData),
-			Hint:    "set spec.preservePoolsOnDelete to delete the store and keep them"})
+			Remedy:  advice.Do("set spec.preservePoolsOnDelete to delete the store and keep them")})
 	}
 	return report.Wait
 }
 
-// detachHint returns the step after which deleting the store's blockers leaves the buckets of other zones alone.
-func (s state) detachHint() string {
+// detachStep returns the step after which deleting the store's blockers leaves the buckets of other zones alone.
+func (s state) detachStep() advice.Text {
 	if s.isZoneMember() {
 		return "set spec.reclaimPolicy to Retain in the ObjectBucket of each claim" // only claims are listed
 	}
-	return "remove the other zones from the store's realm: docs/guides/object-multisite.md#remove-a-zone"
+	return "remove the other zones from the store's realm"
 }
 
 // nextDeletion returns the next destructive step. The zone outlives the data, because it says where
@@ -452,4 +455,13 @@ func (s state) removeCephxUser() (do []kit.Action) {
 // deleteIfStillPlanned returns the action that runs destructive steps in order, after one live check.
 func deleteIfStillPlanned(steps []kit.Action) kit.Action {
 	return kit.IfStillPlanned(kit.Sequence{What: "deleting pools and configuration", Steps: steps})
+}
+
+// keptBy returns the blockers with another step that keeps their data.
+func keptBy(keep advice.Text, blockers kit.Blockers) kit.Blockers {
+	blockers = slices.Clone(blockers)
+	for i := range blockers {
+		blockers[i].Keep = keep
+	}
+	return blockers
 }

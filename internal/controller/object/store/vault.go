@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 )
@@ -18,7 +20,7 @@ const (
 
 // observeVaults tries the gateways' Vault settings, because a gateway stays ready while every request for an encrypted object
 // fails. It returns the first problem, or nil.
-func (c *controller) observeVaults(ctx context.Context, observed *state) *kit.Wait {
+func (c *controller) observeVaults(ctx context.Context, observed *state) *cephv1.Problem {
 	if c.stores.KMS == nil || len(observed.Config.Problems) > 0 || observed.deleting() {
 		return nil
 	}
@@ -32,7 +34,7 @@ func (c *controller) observeVaults(ctx context.Context, observed *state) *kit.Wa
 		tried = append(tried, vault)
 
 		// A failure is remembered like a success, so that a Vault that hangs delays only one reconcile in each period.
-		problem, _ := kit.Memo(ctx, "vault of "+field, []any{vault, observed.now.Truncate(poll).Unix()}, func() (*kit.Wait, error) {
+		problem, _ := kit.Memo(ctx, "vault of "+field, []any{vault, observed.now.Truncate(poll).Unix()}, func() (*cephv1.Problem, error) {
 			return tryVault(ctx, c.stores.KMS, field, vault, observed.now), nil
 		})
 		if problem != nil {
@@ -43,14 +45,15 @@ func (c *controller) observeVaults(ctx context.Context, observed *state) *kit.Wa
 }
 
 // tryVault logs in to Vault. It returns the problem if that fails or the credential expires soon, and otherwise nil.
-func tryVault(ctx context.Context, dial kms.Dial, field string, vault kms.Config, now time.Time) *kit.Wait {
+func tryVault(ctx context.Context, dial kms.Dial, field string, vault kms.Config, now time.Time) *cephv1.Problem {
 	session, err := dial(ctx, vault)
 	if err != nil {
-		return &kit.Wait{
-			Reason:  ReasonKMSUnavailable,
-			Message: field + ": encrypted objects may be unreadable, because the operator cannot use the gateways' settings for " + vault.Failure(err),
-			Hint: "unseal Vault, let the operator reach it, or put a valid token into the Secret; if the keys are gone, restore Vault from its backup, " +
-				"because a new engine or key does not open existing objects",
+		return &cephv1.Problem{
+			Reason:   ReasonKMSUnavailable,
+			Severity: cephv1.Blocked,
+			Message:  field + ": encrypted objects may be unreadable, because the operator cannot use the gateways' settings for " + vault.Failure(err),
+			Remedy: advice.Do("unseal Vault, let the operator reach it, or put a valid token into the Secret").
+				Then("if the keys are gone, restore Vault from its backup, because a new engine or key does not open existing objects"),
 		}
 	}
 	defer session.Close(ctx)
@@ -59,9 +62,10 @@ func tryVault(ctx context.Context, dial kms.Dial, field string, vault kms.Config
 	if !validity.EndsSoon(now) {
 		return nil
 	}
-	return &kit.Wait{
-		Reason:  ReasonCredentialExpiring,
-		Message: field + ": the token or certificate for " + vault.String() + " expires at " + validity.Until.UTC().Format(time.RFC3339),
-		Hint:    "renew it, or put a new one into its Secret; no encrypted object can be read without it",
+	return &cephv1.Problem{
+		Reason:   ReasonCredentialExpiring,
+		Severity: cephv1.Warning,
+		Message:  field + ": the token or certificate for " + vault.String() + " expires at " + validity.Until.UTC().Format(time.RFC3339),
+		Remedy:   advice.Do("renew it, or put a new one into its Secret; no encrypted object can be read without it"),
 	}
 }

@@ -16,6 +16,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -319,9 +320,9 @@ func (s *zoneState) observeStaleData(ctx context.Context, commander ceph.Command
 	}
 
 	if len(s.contents.blockers)+len(users) > 0 {
-		s.joinWait = &kit.Wait{Reason: ReasonStalePools, Blocked: true, For: time.Minute,
+		s.joinWait = &kit.Wait{Reason: ReasonStalePools, Severity: cephv1.Blocked, For: time.Minute,
 			Message: fmt.Sprintf("zone %s is not in the realm's period, and pool %s holds its earlier users or buckets", s.site.Zone, root.Pool()),
-			Hint:    "a zone must join empty: use another name to keep the old pools; deleting them destroys the objects that no other zone had copied"}
+			Remedy:  advice.Do("a zone must join empty: use another name to keep the old pools; deleting them destroys the objects that no other zone had copied")}
 	}
 	return err
 }

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -10,6 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -69,11 +69,12 @@ func (s zoneState) awaitConsent() *kit.Wait {
 	if s.unverifiedSuccessor == "" {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonUnverifiedFailover, Blocked: true, For: syncInterval,
+	return &kit.Wait{Reason: ReasonUnverifiedFailover, Severity: cephv1.Blocked, For: syncInterval,
 		Message: "an endpoint of zone " + s.unverifiedSuccessor + " without verified HTTPS says that this zone is no longer the master",
-		Hint: fmt.Sprintf("if there was a failover, keep clients away, copy out the buckets that were created in this zone since, "+
-			"which stepping down gives up, and run kubectl -n %s annotate --overwrite cephobjectzone %s %s=%s %s",
-			s.zone.Namespace, s.zone.Name, names.StepDownAnnotation, s.realm.Period.Text("id"), names.FieldManagerFlag)}
+		Remedy: advice.Do("if there was a failover, keep clients away").
+			Then("copy out the buckets that were created in this zone since, which stepping down gives up").
+			Then("let the zone step down").Kubectl(s.zone.Namespace, "annotate --overwrite cephobjectzone %s %s=%s "+names.FieldManagerFlag,
+			s.zone.Name, names.StepDownAnnotation, s.realm.Period.Text("id"))}
 }
 
 // clearPlannedFailover removes the deadline and the successor of a planned failover from the zone's annotations.
@@ -145,7 +146,6 @@ func (s zoneState) planStepDown() kit.Plan {
 		})}}
 	case len(s.runningDeployments) > 0:
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonSteppingDown, For: stepDownInterval,
-			Hint:    "if this lasts, run kubectl castellan -n " + s.zone.Namespace + " why deployment/" + s.runningDeployments[0],
 			Message: "another zone has become the master; waiting for Deployment " + kit.Few(s.runningDeployments) + " to stop"}}
 	}
 

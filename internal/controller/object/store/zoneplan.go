@@ -8,8 +8,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -27,7 +30,7 @@ func (*zoneController) Plan(_ *cephv1.CephObjectZone, _ access.Cluster, observed
 	}
 
 	plan := observed.refuseForeignZone()
-	var ignored []string
+	var ignored []cephv1.Problem
 	if !refused(plan) {
 		plan = observed.plan()
 		ignored = observed.ignoredSettings()
@@ -35,21 +38,17 @@ func (*zoneController) Plan(_ *cephv1.CephObjectZone, _ access.Cluster, observed
 	plan.Await(observed.awaitConsent())
 
 	plan.Next = syncInterval
-	var rotating []string
+	rotating := kit.Condition{Type: names.ConditionRotatingKeys}
 	if observed.rotation.active {
 		_, awaited := observed.planRotation()
-		rotating = []string{"waiting for " + awaited}
+		rotating = kit.Condition{Type: names.ConditionRotatingKeys, Status: metav1.ConditionTrue, Reason: ReasonRotating, Message: "waiting for " + awaited}
 		plan.Next = rotationInterval
 	}
 	if observed.realm != nil && steppingDown(observed.zone, *observed.realm) {
 		plan.Next = stepDownInterval
 	}
 
-	plan.Conditions = append(plan.Conditions,
-		observed.syncedCondition(),
-		advisory(names.ConditionSettingsIgnored, ReasonKept, ignored),
-		advisory(names.ConditionRotatingKeys, ReasonRotating, rotating),
-	)
+	plan.Conditions = append(plan.Conditions, observed.syncedCondition(), kit.Reporting(names.ConditionSettingsIgnored, ignored...), rotating)
 	return keepPolling(plan)
 }
 
@@ -62,7 +61,7 @@ func (s zoneState) refusal() kit.Plan {
 	case s.want.ZoneGroup != s.site.Group:
 		return invalidSpec("spec.zoneGroup: the zone is in zone group " + s.site.Group + " and cannot move")
 	case s.realm.Zone == nil && s.record.ID != "":
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoZone, Message: "the zone is missing from pool " + rgw.RootPool, Hint: "restore it", Blocked: true}}
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoZone, Message: "the zone is missing from pool " + rgw.RootPool, Remedy: advice.Do("restore it"), Severity: cephv1.Blocked}}
 	case s.joinWait == nil && s.link.forRealm(*s.realm).key.IsZero():
 		return invalidSpec("realm " + s.site.Realm + ": " + s.link.problem())
 	}
@@ -319,22 +318,26 @@ func (s zoneState) unchangedSinceAdoption() bool {
 }
 
 // ignoredSettings describes where Ceph is left different from the spec.
-func (s zoneState) ignoredSettings() (messages []string) {
+func (s zoneState) ignoredSettings() (problems []cephv1.Problem) {
+	ignore := func(message string, remedy advice.Remedy) {
+		problems = append(problems, cephv1.Problem{Reason: ReasonKept, Severity: cephv1.Warning, Message: message, Remedy: remedy})
+	}
+
 	if s.unchangedSinceAdoption() && !s.hasEndpoints(s.entryInGroup()) {
-		messages = append(messages, fmt.Sprintf("the zone was adopted with the endpoints %v instead of %v; set spec.customEndpoints to commit others",
-			s.entryInGroup().Strings("endpoints"), s.endpoints()))
+		ignore(fmt.Sprintf("the zone was adopted with the endpoints %v instead of %v", s.entryInGroup().Strings("endpoints"), s.endpoints()),
+			advice.Do("set spec.customEndpoints to commit others"))
 	}
 
 	_, data := cephv1.PoolNames(s.site.Zone)
 	inDataPool := func(at rgw.Location) bool { return at.Pool() == data }
 	if s.inUse() && !s.want.DataPool.IsEmpty() && !slices.ContainsFunc(rgw.Locations(s.realm.Zone), inDataPool) {
-		messages = append(messages, "spec.dataPool applies to pool "+data+", which the zone does not use; its pools are in "+s.site.Advice("zone get"))
+		ignore("spec.dataPool applies to pool "+data+", which the zone does not use", s.radosgwAdmin(advice.Do("list the zone's pools"), "zone get"))
 	}
 
 	if !s.rotation.active && !s.link.key.IsZero() && !s.link.key.Equal(s.link.forRealm(*s.realm).key) {
-		messages = append(messages, "the zone keeps its system key, which is not the one in Secret "+s.link.secretName())
+		ignore("the zone keeps its system key, which is not the one in Secret "+s.link.secretName(), nil)
 	}
-	return messages
+	return problems
 }
 
 // planSystemUser gives the system user the zone's system key, if no user has that key.
@@ -343,7 +346,9 @@ func (s zoneState) planSystemUser() kit.Plan {
 		return kit.Plan{}
 	}
 	if s.systemUser != nil && len(s.realm.Followers()) > 0 { // the other zones may be using the user's keys
-		return invalidSpec("user " + s.site.SystemUser() + " does not have the zone's system key; add it with " + s.site.Advice("key create"))
+		plan := invalidSpec("user " + s.site.SystemUser() + " does not have the zone's system key")
+		plan.Wait.Remedy = s.radosgwAdmin(advice.Do("add that key to the user, with the subcommand key create; the key is in the output of this"), "zone get")
+		return plan
 	}
 	return kit.Plan{Do: []kit.Action{s.site.PutSystemUser(rgw.SystemKey(s.realm.Zone))}}
 }

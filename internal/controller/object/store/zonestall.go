@@ -5,16 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/storage/copies"
 )
 
 // A gateway of Ceph 20.2.4 that cannot connect to the master zone when it starts does not sync metadata until it restarts.
@@ -88,22 +90,25 @@ func (s zoneState) withRestartEvent(save kit.Action) kit.Action {
 
 // syncedCondition returns the measured condition, with the remedy for a possible stall.
 func (s zoneState) syncedCondition() kit.Condition {
-	synced := kit.Condition{Type: names.ConditionSynced, Status: metav1.ConditionFalse, Reason: s.sync.reason, Message: kit.FewOf(s.sync.messages, "; ")}
-	synced.Hint = s.syncHint()
+	problem := cephv1.Problem{Reason: s.sync.reason, Severity: cephv1.Blocked, Message: kit.FewOf(s.sync.messages, "; "), Remedy: s.syncRemedy()}
+	if s.sync.reason == copies.ReasonInitialSync {
+		problem.Severity = cephv1.Waiting
+	}
 
 	switch {
 	case s.sync.reason == "":
 		return kit.Condition{Type: names.ConditionSynced} // the zone has no peers
 	case s.sync.reason == ReasonCaughtUp:
-		synced.Status = metav1.ConditionTrue
+		return kit.Condition{Type: names.ConditionSynced, Status: metav1.ConditionTrue, Reason: ReasonCaughtUp, Message: problem.Message}
 	case s.sync.metadata.mayBeStalled() && s.record.Stall.Unresolved:
-		synced.Reason = ReasonSyncStalled
-		synced.Message += fmt.Sprintf("; the operator asked for one restart of the gateways at %s", s.record.Stall.RestartedAt)
-		synced.Hint = s.stalledMetadataHint(s.zone.Namespace)
+		problem.Reason = ReasonSyncStalled
+		problem.Severity = cephv1.Blocked
+		problem.Message += fmt.Sprintf("; the operator asked for one restart of the gateways at %s", s.record.Stall.RestartedAt)
+		problem.Remedy = s.stalledMetadataRemedy(s.zone.Namespace)
 	case s.sync.metadata.mayBeStalled():
-		synced.Message += "; if the metadata sync does not catch up, the operator restarts the gateways once"
+		problem.Message += "; if the metadata sync does not catch up, the operator restarts the gateways once"
 	}
-	return synced
+	return kit.Reporting(names.ConditionSynced, problem)
 }
 
 // measureWithoutGateway judges the metadata sync of a zone whose gateways the operator cannot query. It returns metadataEmpty
@@ -142,12 +147,12 @@ func (s storage) syncingDeployments() (deployments []string) {
 	return deployments
 }
 
-// stalledMetadataHint is the remedy for a secondary zone that gets no metadata although the master answers.
-func (s storage) stalledMetadataHint(namespace string) string {
+// stalledMetadataRemedy is the remedy for a secondary zone that gets no metadata although the master answers.
+func (s storage) stalledMetadataRemedy(namespace string) advice.Remedy {
 	deployments := s.syncingDeployments()
 	if len(deployments) == 0 {
-		return "the zone needs a CephObjectStore without spec.gateway.disableMultisiteSyncTraffic"
+		return advice.Do("the zone needs a CephObjectStore without spec.gateway.disableMultisiteSyncTraffic")
 	}
-	return fmt.Sprintf("if this lasts, check that the gateways can reach %s, then restart them: kubectl -n %s rollout restart deployment %s",
-		kit.Few(s.realm.Master().Strings("endpoints")), namespace, strings.Join(deployments, " "))
+	return advice.Do("check that the gateways can reach the endpoints of master zone %s", s.realm.Master().Text("name")).
+		Then("restart them").Kubectl(namespace, "rollout restart deployment %s", advice.List(deployments, " "))
 }

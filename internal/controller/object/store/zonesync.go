@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -276,22 +277,29 @@ func describeProgress(progress rgw.Progress, err error, now time.Time) (reason, 
 	return reason, text
 }
 
-// syncHint returns the remedy for the measured reason, or "" if there is nothing to do.
-func (s zoneState) syncHint() string {
-	const guide = "docs/guides/object-multisite.md"
+// syncRemedy returns the remedy for the measured reason, or nil if there is nothing to do.
+func (s zoneState) syncRemedy() advice.Remedy {
+	bringBack := advice.Do("bring its gateways back to keep everything")
+
 	switch s.sync.reason {
 	case copies.ReasonMasterUnreachable:
-		return "bring its gateways back to keep everything; if it is lost, fail over, which gives up what only the master has: " + guide + "#if-the-master-is-lost"
+		return bringBack.Then("if it is lost, fail over, which gives up what only the master has").Guide(multisiteGuide + "#if-the-master-is-lost")
 	case copies.ReasonPeerUnreachable:
-		return "bring its gateways back to keep everything; if it is lost, remove it, which gives up the objects that only it has: " + guide + "#remove-a-zone"
+		return bringBack.Then("if it is lost, remove it, which gives up the objects that only it has").Guide(multisiteGuide + "#remove-a-zone")
 	case copies.ReasonPeerBehind:
-		return "run kubectl castellan dr health in the other zone's cluster, and check that its gateways reach this zone's endpoints"
+		return advice.Do("in the other zone's cluster, read the condition Synced, and check that its gateways reach this zone's endpoints")
 	case ReasonBehind, copies.ReasonNeverCopied:
-		return "check that this zone's gateways reach and trust the other zone's endpoints; Ceph's view is in " + s.site.Advice("sync status")
+		return s.radosgwAdmin(advice.Do("check that this zone's gateways reach and trust the other zone's endpoints").Then("ask Ceph"), "sync status")
 	case ReasonSyncErrors:
-		return "if this lasts, find the buckets with " + s.site.Advice("sync error list")
+		return s.radosgwAdmin(advice.Do("find the buckets"), "sync error list")
 	case ReasonSyncUnknown:
-		return "the zone needs a ready CephObjectStore with sync traffic; if it has one, ask Ceph with " + s.site.Advice("sync status")
+		return s.radosgwAdmin(advice.Do("the zone needs a ready CephObjectStore with sync traffic").Then("if it has one, ask Ceph"), "sync status")
 	}
-	return ""
+	return nil
+}
+
+// radosgwAdmin gives the last step of a remedy a command for this zone.
+func (s zoneState) radosgwAdmin(remedy advice.Remedy, command advice.Text) advice.Remedy {
+	return remedy.Plugin(s.zone.Namespace, "radosgw-admin %s --rgw-realm=%s --rgw-zonegroup=%s --rgw-zone=%s",
+		command, s.site.Realm, s.site.Group, s.site.Zone)
 }

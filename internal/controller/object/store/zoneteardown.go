@@ -8,6 +8,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -104,35 +105,36 @@ func (s zoneState) awaitStores() *kit.Wait {
 	}
 
 	var stores kit.Blockers
-	stores.Add("CephObjectStore", names...)
-	return stores.Wait("remove the stores, which keeps the zone's data")
+	stores.Add(kit.Blocker{Kind: "CephObjectStore", Names: names, Empty: true})
+	return stores.Wait(advice.Do("remove the stores, which keeps the zone's data"))
 }
 
 // deletionBlocker returns why the zone cannot be deleted yet, or nil.
 func (s zoneState) deletionBlocker() *kit.Wait {
 	const force = "annotate the zone with " + names.ForceDeletionAnnotation + "=true to give up the data in this zone"
-	const lastCopy = "no other zone has these buckets, so "
+	const lastCopy = ", because no other zone has these buckets"
 
 	report := kit.Plan{Wait: s.awaitStores()}
-	report.Await(s.awaitOtherZones("let a store of the zone run until the condition Synced is true, and then remove it"))
+	report.Await(s.awaitOtherZones(advice.Do("let a store of the zone run until the condition Synced is true, and then remove it")))
 
 	// The cases choose only the remedy. Peers come first, because there the usual advice to delete the buckets would destroy
 	// the data of every zone.
 	buckets := s.contents.blockers
 	switch {
 	case len(s.realm.Peers(s.site.Zone)) > 0:
-		report.Await(buckets.Wait("keep this zone's copy with spec.preservePoolsOnDelete, or wait until the zone has no store left and then " + force +
-			"; do not delete the buckets, which would delete them in all zones"))
+		remedy := advice.Do("otherwise wait until the zone has no store left and then " + force).
+			Then("do not delete the buckets, which would delete them in all zones")
+		report.Await(keptBy("keep this zone's copy with spec.preservePoolsOnDelete", buckets).Wait(remedy))
 	case s.leaving():
-		report.Await(buckets.Wait(lastCopy + "create a store to copy them out and delete them, or " + force))
+		report.Await(keptBy("create a store to copy them out"+lastCopy, buckets).Wait(advice.Do("delete them, or " + force)))
 	default:
-		report.Await(buckets.Wait(lastCopy + "copy out what you need and delete the buckets first, or " + force))
+		report.Await(keptBy("copy out what you need"+lastCopy, buckets).Wait(advice.Do("delete them, or " + force)))
 	}
 
 	if len(s.contents.unknownData) > 0 && !child.Forced(s.zone) {
-		report.Await(&kit.Wait{Reason: ReasonUnknownData, Blocked: true, BlocksDeletion: true, For: 10 * time.Second,
+		report.Await(&kit.Wait{Reason: ReasonUnknownData, Severity: cephv1.Blocked, BlocksDeletion: true, For: 10 * time.Second,
 			Message: "the zone lists no buckets, but there are objects in " + kit.Few(s.contents.unknownData),
-			Hint:    "set spec.preservePoolsOnDelete, or " + force})
+			Remedy:  advice.Do("set spec.preservePoolsOnDelete, or " + force)})
 	}
 	return report.Wait
 }

@@ -17,6 +17,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -25,7 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
 )
 
-const forceHint = "delete them, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy the account with its data"
+var deleteOrForce = advice.Do("delete them, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy the account with its data")
 
 const reasonAccountsDenied = "AccountsDenied"
 
@@ -174,10 +175,10 @@ func readAccount(ctx context.Context, store *objectstore.Store, obj *cephv1.Ceph
 		return nil, kit.Waiting(*kit.NeedsCeph("spec.store: an account in store "+obj.Spec.Store, "19"))
 	case objectstore.HasCode(err, "AccessDenied"):
 		// Ceph 19 checks for the capability "account", which does not exist, instead of "accounts".
-		return nil, kit.Waiting(kit.Wait{Reason: reasonAccountsDenied, Blocked: true, For: time.Minute, Message: fmt.Sprintf(
-			"the gateway of store %s does not let %[2]s read accounts: give that user the capability accounts=*. "+
-				"On Ceph 19, upgrade to Ceph 20 or run \"radosgw-admin user modify --uid=%[2]s --system\" in the store's realm",
-			obj.Spec.Store, objectstore.AdminUser)})
+		return nil, kit.Waiting(kit.Wait{Reason: reasonAccountsDenied, Severity: cephv1.Blocked, For: time.Minute,
+			Message: fmt.Sprintf("the gateway of store %s does not let %s read accounts", obj.Spec.Store, objectstore.AdminUser),
+			Remedy: advice.Do("give that user the capability accounts=*").
+				Then("on Ceph 19, upgrade to Ceph 20, or make it a system user in the store's realm")})
 	case objectstore.HasCode(err, "NoSuchKey"):
 		return nil, nil
 	}
@@ -287,9 +288,9 @@ func (s accountState) planQuotas(limits cephv1.ObjectUserQuotaSpec) (plan kit.Pl
 		plan.Do = append(plan.Do, s.quotaSite.SetAccountQuota(id, want.Bytes, want.Objects))
 	// The store is external. If the spec sets no limit, the provider's limits stay, and there is nothing to report.
 	case want != rgwuser.Quota{Bytes: rgwuser.Unlimited, Objects: rgwuser.Unlimited}:
-		plan.Wait = &kit.Wait{Reason: kit.ReasonInvalidSpec, Blocked: true, For: time.Minute, Message: fmt.Sprintf(
-			"spec.quotas: the operator cannot limit size or objects in the external store %s. Remove maxSize and maxObjects, "+
-				"or have the provider set the same with \"radosgw-admin quota enable --quota-scope=account --account-id=%s\"", s.store.Name, id)}
+		plan.Wait = &kit.Wait{Reason: kit.ReasonInvalidSpec, Severity: cephv1.Blocked, For: time.Minute,
+			Message: "spec.quotas: the operator cannot limit size or objects in the external store " + s.store.Name,
+			Remedy:  advice.Do("remove maxSize and maxObjects, or have the provider set and enable the same quota for account %s", id)}
 	}
 	return plan
 }
@@ -327,7 +328,7 @@ func (accounts) Teardown(_ *cephv1.CephObjectStoreAccount, _ access.Cluster, obs
 	case observed.purgeSite != nil:
 		return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(observed.purgeSite.Command("account rm", "--account-id="+observed.account.ID, "--purge-data"))}}
 	case len(observed.buckets) > 0:
-		return observed.awaitBuckets(forceHint)
+		return observed.awaitBuckets("", deleteOrForce)
 	case observed.User != nil:
 		return kit.Plan{Do: []kit.Action{rgwuser.Remove(observed.User.ID)}}
 	}
@@ -335,7 +336,7 @@ func (accounts) Teardown(_ *cephv1.CephObjectStoreAccount, _ access.Cluster, obs
 	deleteAccount := func(ctx context.Context, store *objectstore.Store) error {
 		err := store.Admin.DeleteAccount(ctx, observed.account.ID)
 		if objectstore.HasCode(err, "BucketNotEmpty", "BucketAlreadyExists") { // the message says what is left
-			return kit.Waiting(kit.Wait{Reason: kit.ReasonHasDependents, Message: err.Error(), Hint: forceHint, Blocked: true})
+			return kit.Waiting(kit.Wait{Reason: kit.ReasonHasDependents, Message: err.Error(), Remedy: deleteOrForce, Severity: cephv1.Blocked})
 		}
 		return objectstore.Ignore(err, "NoSuchKey")
 	}

@@ -52,7 +52,7 @@ func TestAccountThatIsNotEmptyNamesTheRemedy(t *testing.T) {
 	plan := accounts{}.Teardown(nil, access.Cluster{}, accountState{account: &admin.Account{ID: teamID}})
 	deleteAccount := plan.Do[0].(objectstore.Change)
 	err = deleteAccount.Run(t.Context(), gateway)
-	if w, ok := errors.AsType[*kit.WaitError](err); !ok || w.Wait.Hint != forceHint {
-		t.Errorf("the deletion returned %v, want a wait with the hint %q", err, forceHint)
+	if w, ok := errors.AsType[*kit.WaitError](err); !ok || w.Wait.Hint() != deleteOrForce.String() {
+		t.Errorf("the deletion returned %v, want a wait with the hint %q", err, deleteOrForce)
 	}
 }

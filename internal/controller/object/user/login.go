@@ -15,6 +15,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -165,8 +166,8 @@ func (l login) secret(owner kit.Object, label string) *corev1.Secret {
 	return secret
 }
 
-func (l login) awaitBuckets(hint string) kit.Plan {
+func (l login) awaitBuckets(keep advice.Text, remedy advice.Remedy) kit.Plan {
 	var blockers kit.Blockers
-	blockers.Add("bucket", l.buckets...)
-	return kit.Plan{Wait: blockers.Wait(hint)}
+	blockers.Add(kit.Blocker{Kind: "bucket", Names: l.buckets, Keep: keep})
+	return kit.Plan{Wait: blockers.Wait(remedy)}
 }

@@ -79,7 +79,7 @@ type userState struct {
 	awaitedElsewhere bool
 	// claims are the bucket claims that publish this user's key. They are read only during a deletion.
 	claims []string
-	// site is the realm, zone group and zone for the command in conflictHint. It is set only if the RGW user was created for
+	// site is the realm, zone group and zone for the command in conflictRemedy. It is set only if the RGW user was created for
 	// another namespace.
 	site *rgw.Site
 	// shared means that Rook gave the same RGW user to an object in another namespace.
@@ -110,10 +110,10 @@ func (c users) Observe(ctx context.Context, user *cephv1.CephObjectStoreUser, cl
 	}
 	if objectstore.NotFound(err) {
 		return observed, kit.Waiting(kit.Wait{
-			Reason:  objectstore.ReasonNotFound,
-			Blocked: true,
-			Message: fmt.Sprintf("spec.store: CephObjectStore %s does not exist", storeOf(user)),
-			Hint:    "create it, or correct spec.store and spec.clusterNamespace",
+			Reason:   objectstore.ReasonNotFound,
+			Severity: cephv1.Blocked,
+			Message:  fmt.Sprintf("spec.store: CephObjectStore %s does not exist", storeOf(user)),
+			Remedy:   advice.Do("create it, or correct spec.store and spec.clusterNamespace"),
 		})
 	}
 	if err != nil {
@@ -202,20 +202,22 @@ func (c users) observeDeletion(ctx context.Context, user *cephv1.CephObjectStore
 	return nil
 }
 
-// conflictHint says what to do about s.conflict. The other namespace may be another tenant's, so only an administrator
+// conflictRemedy says what to do about s.conflict. The other namespace may be another tenant's, so only an administrator
 // can tell a move from a theft.
-func (s userState) conflictHint(user *cephv1.CephObjectStoreUser) string {
-	const hint = "choose another name"
+func (s userState) conflictRemedy(user *cephv1.CephObjectStoreUser) advice.Remedy {
+	rename := advice.Do("choose another name")
 	if s.site == nil {
-		return hint
+		return rename
 	}
 
-	handOver := advice.Format("run kubectl castellan -n %s radosgw-admin user modify --rgw-realm=%s --rgw-zonegroup=%s --rgw-zone=%s --uid=%s --email=",
-		s.store.Namespace, s.site.Realm, s.site.Group, s.site.Zone, user.Name)
+	const check = "or have an administrator check that the user and its buckets are this namespace's, and then "
+	email := advice.Format("%s@%s"+markerDomain, user.Name, user.Namespace)
 	if s.store.Spec.IsExternal() {
-		handOver = "set its email address at the provider to "
+		return rename.Then(check+"set its email address at the provider to %s", email)
 	}
-	return hint + ", or have an administrator check that the user and its buckets are this namespace's, and then " + string(handOver) + markerEmail(user)
+	return rename.Then(check+"hand it over").Plugin(s.store.Namespace,
+		"radosgw-admin user modify --rgw-realm=%s --rgw-zonegroup=%s --rgw-zone=%s --uid=%s --email=%s",
+		s.site.Realm, s.site.Group, s.site.Zone, user.Name, email)
 }
 
 // observeOwner decides whether the RGW user is the object's. As with Rook, an object in the store's
@@ -269,24 +271,18 @@ func (c users) observeAccount(ctx context.Context, user *cephv1.CephObjectStoreU
 		return "", err
 	}
 
-	problem := "is not ready"
-	hint := ""
+	field := "spec.accountRef: CephObjectStoreAccount " + user.Spec.AccountRef.Name
 	switch {
 	case account == nil:
-		problem = "does not exist"
-		hint = "create it, or correct the field"
+		return "", kit.Waiting(kit.Wait{Reason: ReasonNoAccount, Severity: cephv1.Blocked, For: 5 * time.Second,
+			Message: field + " does not exist", Remedy: advice.Do("create it, or correct the field")})
 	case accountStore(account) != storeOf(user):
-		problem = "belongs to another store"
-		hint = "correct the field, or spec.store"
+		return "", kit.Waiting(kit.Wait{Reason: ReasonNoAccount, Severity: cephv1.Blocked, For: 5 * time.Second,
+			Message: field + " belongs to another store", Remedy: advice.Do("correct the field, or spec.store")})
 	case recordedID(account) != "" && account.Status.ObservedGeneration > 0: // it has been ready
 		return recordedID(account), nil
 	}
-	return "", kit.Waiting(kit.Wait{
-		Reason:  ReasonNoAccount,
-		For:     5 * time.Second,
-		Message: "spec.accountRef: CephObjectStoreAccount " + user.Spec.AccountRef.Name + " " + problem,
-		Hint:    hint,
-	})
+	return "", kit.Waiting(kit.Wait{Reason: ReasonNoAccount, Message: field + " is not ready", For: 5 * time.Second})
 }
 
 // observeKeys reads the keys that spec.keys supplies, and checks that no other user has them.
@@ -367,7 +363,7 @@ func (users) Plan(user *cephv1.CephObjectStoreUser, _ access.Cluster, observed u
 		return kit.Plan{Err: kit.Terminal("spec.store", "the user exists in CephObjectStore %s and cannot move; create another user", store)}
 	case observed.conflict != "":
 		conflict := child.Conflict("metadata.name", "%s", observed.conflict)
-		conflict.Wait.Hint = observed.conflictHint(user)
+		conflict.Wait.Remedy = observed.conflictRemedy(user)
 		return conflict
 	}
 	if refusal := observed.checkSecret(user); refusal != nil {
@@ -405,11 +401,10 @@ func (users) Teardown(user *cephv1.CephObjectStoreUser, _ access.Cluster, observ
 	case !established(user) && observed.User.Email != markerEmail(user):
 		return kit.Plan{} // it was never adopted
 	case len(observed.buckets) > 0:
-		return observed.awaitBuckets("link them to another user, or delete them")
+		return observed.awaitBuckets("link them to another user, or copy out their data", advice.Do("delete those that are left"))
 	case len(observed.claims) > 0:
-		var claims kit.Blockers
-		claims.Add("ObjectBucketClaim", observed.claims...)
-		return kit.Plan{Wait: claims.Wait("delete them, because they have this user's key")}
+		claims := kit.Blockers{{Kind: "ObjectBucketClaim", Names: observed.claims, Keep: kit.CopyOutOrRetain}}
+		return kit.Plan{Wait: claims.Wait(advice.Do("delete them, because they have this user's key"))}
 	case observed.awaitedElsewhere:
 		// Policies may name the user, so it stays until an administrator hands it over. Its keys must not, or any tenant
 		// could prevent their revocation.

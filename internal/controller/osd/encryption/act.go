@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -256,7 +257,7 @@ func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.A
 
 		failure := failedReading(update.record.KMS, err)
 		wait := problem{failure.Reason, failure.Message}.wait(update.pvc)
-		wait.Hint = "the credential must permit creating and reading keys"
+		wait.Remedy = advice.Do("the credential must permit creating and reading keys")
 		return kit.Waiting(*wait)
 	}
 

@@ -13,7 +13,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -77,11 +76,11 @@ func (h hostKeys) plan() kit.Plan {
 	}
 	if len(problems) > 0 {
 		plan.Wait = &kit.Wait{
-			Reason:  reasonNotFound,
-			Message: "the mons lack " + kit.Few(problems),
-			Hint:    lostKeyHint + "; see " + names.DocsURL + "guides/osd-encryption.md#keys-in-the-mons",
-			Blocked: true,
-			For:     probePeriod,
+			Reason:   reasonNotFound,
+			Message:  "the mons lack " + kit.Few(problems),
+			Severity: cephv1.Blocked,
+			Remedy:   lostKeyRemedy.Guide("guides/osd-encryption.md#keys-in-the-mons"),
+			For:      probePeriod,
 		}
 	}
 	return plan

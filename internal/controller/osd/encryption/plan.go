@@ -2,7 +2,6 @@ package encryption
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -46,27 +46,27 @@ var bySeverity = []string{
 	reasonNoBackup, reasonTesting,
 }
 
-// keyRecoveryHint returns the advice for running OSDs that could not start again. restore says how to get their keys back,
+// keyRecovery returns the remedy for running OSDs that could not start again. restore says how to get their keys back,
 // and comes first because it keeps all data. The alternative needs additional OSDs, because the data must be moved off the
 // affected OSDs while they still run.
-func keyRecoveryHint(restore string) string {
-	return "do not restart these OSDs or their nodes; " + restore + ", or add as many OSDs and then replace these while they run"
+func keyRecovery(restore advice.Text) advice.Remedy {
+	return advice.Do("do not restart these OSDs or their nodes").Then("%s, or add as many OSDs and then replace these while they run", restore)
 }
 
-var lostKeyHint = keyRecoveryHint("restore the keys from a backup that is older than their loss")
+var lostKeyRemedy = keyRecovery("restore the keys from a backup that is older than their loss")
 
-// hints holds the remedy for each reason that has one.
-var hints = map[string]string{
-	reasonUnavailable: "running OSDs stay up, but none of these can start until the KMS and its credential work",
-	reasonNotFound:    lostKeyHint,
-	reasonChanged: "do not overwrite it: it is accepted if it opens the volumes of its running OSD; to accept it untested, " +
-		"remove the annotation " + names.KeyFingerprintAnnotation + " from its Secret",
-	reasonRejected: keyRecoveryHint("save the stored key and put in the one from a newer backup") + "; see " + names.DocsURL + "guides/osd-encryption.md",
-	reasonRefused: "the previous settings stay in use; revert the change, or copy the keys and let the operator and the OSDs read them; " +
-		"see " + names.DocsURL + "guides/osd-encryption.md",
-	reasonNoBackup: "set spec.backup so that the condition BackupCurrent is true; if another tool backs up the keys' Secrets every day, " +
-		"annotate the CephCluster with " + names.OwnKeyBackupsAnnotation + "=true",
-	reasonExpiring: "renew it, or put a new one in its Secret; no encrypted OSD can start without it",
+// remedies holds the remedy for each reason that has one.
+var remedies = map[string]advice.Remedy{
+	reasonUnavailable: advice.Do("running OSDs stay up, but none of these can start until the KMS and its credential work"),
+	reasonNotFound:    lostKeyRemedy,
+	reasonChanged: advice.Do("do not overwrite it: it is accepted if it opens the volumes of its running OSD").
+		Then("to accept it untested, remove the annotation %s from its Secret", names.KeyFingerprintAnnotation),
+	reasonRejected: keyRecovery("save the stored key and put in the one from a newer backup").Guide("guides/osd-encryption.md"),
+	reasonRefused: advice.Do("the previous settings stay in use; revert the change, or copy the keys and let the operator and the OSDs read them").
+		Guide("guides/osd-encryption.md"),
+	reasonNoBackup: advice.Do("set spec.backup so that the condition BackupCurrent is true").
+		Then("if another tool backs up the keys' Secrets every day, annotate the CephCluster with %s=true", names.OwnKeyBackupsAnnotation),
+	reasonExpiring: advice.Do("renew it, or put a new one in its Secret; no encrypted OSD can start without it"),
 }
 
 // problem is what the status reports, once for all keys that have it.
@@ -85,6 +85,8 @@ type planner struct {
 	checks int
 	// problems holds the PVCs that have each problem.
 	problems map[problem][]string
+	// ownRemedies holds the remedies of those problems whose cause has been diagnosed.
+	ownRemedies map[problem]advice.Remedy
 }
 
 // Teardown implements kit.Controller. It keeps credentials current and deletes discarded keys.
@@ -107,16 +109,16 @@ func planPVCKeys(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 
 	plan := kit.Plan{Next: probePeriod, Conditions: ownershipConditions(cl, observed.Keys)}
-	keyPlanner := planner{Observed: observed, cluster: cl, problems: map[problem][]string{}}
+	keyPlanner := planner{Observed: observed, cluster: cl, problems: map[problem][]string{}, ownRemedies: map[problem]advice.Remedy{}}
 
 	// An invalid spec is not terminal: existing keys are still checked, and a missing Secret may appear.
 	var invalidSchedule string
 	keyPlanner.schedule, invalidSchedule = parseSchedule(cl, observed.Now)
 	if invalid := cmp.Or(observed.Invalid, invalidSchedule); invalid != "" {
-		plan.Await(&kit.Wait{Reason: kit.ReasonInvalidSpec, Message: invalid, Blocked: true, For: probePeriod})
+		plan.Await(&kit.Wait{Reason: kit.ReasonInvalidSpec, Message: invalid, Severity: cephv1.Blocked, For: probePeriod})
 	}
 	if observed.Probe != nil && observed.Probe.Reason == reasonUnavailable {
-		plan.Await(&kit.Wait{Reason: reasonUnavailable, Message: observed.Probe.Message, Blocked: true, For: probePeriod})
+		plan.Await(&kit.Wait{Reason: reasonUnavailable, Message: observed.Probe.Message, Severity: cephv1.Blocked, For: probePeriod})
 	}
 
 	// The steps are independent, so that the failure of one key's step does not hold up the other keys.
@@ -140,7 +142,9 @@ func planPVCKeys(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 	// This comes last, because keySteps collects the problems.
 	for _, found := range slices.SortedFunc(maps.Keys(keyPlanner.problems), mostSevereFirst) {
-		plan.Await(found.wait(keyPlanner.problems[found]...))
+		wait := found.wait(keyPlanner.problems[found]...)
+		wait.Remedy = keyPlanner.ownRemedies[found].And(wait.Remedy)
+		plan.Await(wait)
 	}
 	return plan
 }
@@ -187,13 +191,17 @@ func mostSevereFirst(a, b problem) int {
 
 func (pr problem) wait(pvcs ...string) *kit.Wait {
 	slices.Sort(pvcs)
-	return &kit.Wait{
-		Reason:  pr.reason,
-		Message: "the key of PVC " + kit.Few(pvcs) + ": " + pr.message,
-		Hint:    hints[pr.reason],
-		Blocked: pr.reason != reasonTesting,
-		For:     probePeriod,
+	wait := &kit.Wait{
+		Reason:   pr.reason,
+		Message:  "the key of PVC " + kit.Few(pvcs) + ": " + pr.message,
+		Severity: cephv1.Blocked,
+		Remedy:   remedies[pr.reason],
+		For:      probePeriod,
 	}
+	if pr.reason == reasonTesting {
+		wait.Severity = cephv1.Waiting
+	}
+	return wait
 }
 
 // report records that a key has a problem.
@@ -220,7 +228,10 @@ func ownershipConditions(cl *cephv1.CephCluster, keys []*key) []kit.Condition {
 		return []kit.Condition{{Type: names.ConditionEncryptionKeysOwned}}
 	}
 
-	return []kit.Condition{{Type: names.ConditionEncryptionKeysOwned, Status: metav1.ConditionFalse, Reason: reasonRestored, Message: fmt.Sprintf(
-		"the keys of PVC %s are not rotated, because this cluster may be a clone of one that uses them; "+
-			"if that is gone for good, run `kubectl -n %s annotate secrets -l %s %s-`", kit.Few(pvcs), cl.Namespace, osdkey.PVCLabel, names.KeyOwnerAnnotation)}}
+	return []kit.Condition{kit.Reporting(names.ConditionEncryptionKeysOwned, cephv1.Problem{
+		Reason: reasonRestored, Severity: cephv1.Warning,
+		Message: "the keys of PVC " + kit.Few(pvcs) + " are not rotated, because this cluster may be a clone of one that uses them",
+		Remedy: advice.Do("if that is gone for good, take the keys over").
+			Kubectl(cl.Namespace, "annotate secrets -l %s %s-", osdkey.PVCLabel, names.KeyOwnerAnnotation),
+	})}
 }

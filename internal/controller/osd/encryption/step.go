@@ -16,6 +16,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
 	"github.com/castellan-storage/castellan/internal/kms"
@@ -322,14 +323,16 @@ func (p *planner) job(name string) *batchv1.Job {
 // awaitJob reports a Job that is stuck or has failed, and deletes it when a retry is due.
 func (p *planner) awaitJob(key *key, job *batchv1.Job, reason string) (step kit.Action, succeeded bool) {
 	run := p.evaluateJob(job)
-	stuck := run.State == jobs.Running && run.Problem != ""
+	stuck := run.State == jobs.Running && run.Problem != nil
 
 	switch {
 	case run.Delete != nil:
 		step = kit.Delete{Object: run.Delete}
 	case run.State == jobs.Failed || stuck:
-		ask := "for the cause, run kubectl -n " + job.Namespace + " events --for job/" + job.Name
-		p.report(key, reason, "Job "+job.Name+" has not succeeded and will be retried: "+cmp.Or(run.Problem, ask))
+		showEvents := advice.Do("look for the cause").Kubectl(job.Namespace, "events --for job/%s", job.Name)
+		failure := cephv1.Problem{Message: "Job " + job.Name + " has not succeeded and will be retried", Remedy: showEvents}.Because(run.Problem)
+		p.report(key, reason, failure.Message)
+		p.ownRemedies[problem{reason, failure.Message}] = failure.Remedy
 	}
 
 	return step, run.State == jobs.Succeeded

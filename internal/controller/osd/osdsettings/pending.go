@@ -2,10 +2,9 @@ package osdsettings
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
@@ -33,13 +32,20 @@ func (o Existing) disk() string {
 }
 
 // difference is a setting that existing OSDs do not follow. problem is the start of a sentence that ends with the names of the OSDs.
-type difference struct{ problem, remedy string }
+type difference struct {
+	problem string
+	remedy  advice.Remedy
+}
 
-const recreate = "revert the edit, or use `kubectl castellan osd remove` on one disk at a time, wipe it and add it again (a partition may not be accepted)"
+var recreate = advice.Do("revert the edit; or remove the OSDs of one disk at a time, wipe it and add it again (a partition may not be accepted)").
+	Guide(removalGuide)
+
+// removalGuide stands in for a command, because a removal needs the user's judgement for each disk.
+const removalGuide = "operations/osd-removal.md"
 
 // differences compares an OSD with the spec. onDisk is the number of OSDs that share its disk.
 func differences(osd Existing, onDisk int, observed Observed) (found []difference) {
-	add := func(differs bool, problem, remedy string) {
+	add := func(differs bool, problem string, remedy advice.Remedy) {
 		if differs {
 			found = append(found, difference{problem, remedy})
 		}
@@ -48,23 +54,22 @@ func differences(osd Existing, onDisk int, observed Observed) (found []differenc
 	onHost := osd.Record.Volumes == nil
 	scanned := osd.Record.Data.Size > 0 // until then, an adopted OSD's record lacks its disk's links and layout
 	if osd.NodeUnlisted {
-		add(true, "leaving spec.storage.nodes does not stop", "use `kubectl castellan osd remove`")
+		add(true, "leaving spec.storage.nodes does not stop", advice.Do("if you want that, remove them").Guide(removalGuide))
 		return found
 	}
 	if onHost && osd.Spec.Unlisted {
 		link := advice.NameOr(osd.Record.Data.ByID, "/dev/disk/by-id/...")
-		add(scanned, "the list of devices does not cover", "list the disk as "+string(link)+", because names such as sdb change "+
-			"(only `kubectl castellan osd remove` retires an OSD)")
+		add(scanned, "the list of devices does not cover", advice.Do("list the disk as %s, because names such as sdb change (only a removal retires an OSD)", link))
 		return found
 	}
 
 	want := osd.Spec.Config
 	otherClass := want.DeviceClass != "" && osd.Class != "" && want.DeviceClass != osd.Class
-	add(otherClass && !observed.Allowed.Class, "deviceClass is not applied to", "set spec.storage.allowDeviceClassUpdate, which moves data")
+	add(otherClass && !observed.Allowed.Class, "deviceClass is not applied to", advice.Do("if you want that, set spec.storage.allowDeviceClassUpdate, which moves data"))
 
 	root := observed.Have[osd.Record.ID].Root
 	otherRoot := observed.Root != "" && root != "" && observed.Root != root
-	add(otherRoot, "crushRoot is not applied to", "use `ceph osd crush move` on their hosts, which moves data")
+	add(otherRoot, "crushRoot is not applied to", advice.Do("if you want that, move their hosts in the CRUSH map, which moves data"))
 
 	// Package deviceset compares the PVCs of a device set with the spec.
 	if !onHost || !scanned {
@@ -72,7 +77,7 @@ func differences(osd Existing, onDisk int, observed Observed) (found []differenc
 	}
 
 	add(want.Encrypted && !osd.Record.Encrypted, "encryptedDevice is not applied to",
-		"set spec.storage.migration.confirmation to "+cephv1.MigrationConfirmation+", which recreates them one at a time")
+		advice.Do("if you want that, set spec.storage.migration.confirmation to %s, which recreates them one at a time", cephv1.MigrationConfirmation))
 	add(!want.Encrypted && osd.Record.Encrypted, "turning encryptedDevice off does not decrypt", recreate)
 
 	otherCount := want.OSDsPerDevice > 0 && want.OSDsPerDevice != onDisk
@@ -119,24 +124,26 @@ func pendingCondition(observed Observed) kit.Condition {
 		onDisk[osd.disk()]++
 	}
 
-	affected := map[difference][]string{}
+	// OSDs are listed together if they have the same problem with the same remedy.
+	affected := map[string][]string{}
+	distinct := map[string]difference{}
 	for _, osd := range observed.Existing {
 		for _, diff := range differences(osd, onDisk[osd.disk()], observed) {
-			affected[diff] = append(affected[diff], ceph.OSDName(osd.Record.ID))
+			key := diff.problem + diff.remedy.String()
+			distinct[key] = diff
+			affected[key] = append(affected[key], ceph.OSDName(osd.Record.ID))
 		}
 	}
 
-	var messages []string
-	for diff, osds := range affected {
-		messages = append(messages, diff.problem+" "+kit.FewOf(osds, ", ")+": if you want that, "+diff.remedy)
+	var problems []cephv1.Problem
+	add := func(message string, remedy advice.Remedy) {
+		problems = append(problems, cephv1.Problem{Reason: "OnlyForNewOSDs", Severity: cephv1.Warning, Message: message, Remedy: remedy})
+	}
+	for _, key := range slices.Sorted(maps.Keys(distinct)) {
+		add(distinct[key].problem+" "+kit.Few(affected[key]), distinct[key].remedy)
 	}
 	if sizesUnused(observed.Existing) {
-		messages = append(messages, "databaseSizeMB and walSizeMB have no effect without a metadataDevice: you can delete these keys")
+		add("databaseSizeMB and walSizeMB have no effect without a metadataDevice", advice.Do("you can delete these keys"))
 	}
-	if len(messages) == 0 {
-		return kit.Condition{Type: names.ConditionOSDSettingsPending}
-	}
-
-	slices.Sort(messages)
-	return kit.Condition{Type: names.ConditionOSDSettingsPending, Status: metav1.ConditionTrue, Reason: "OnlyForNewOSDs", Message: strings.Join(messages, "; ")}
+	return kit.Reporting(names.ConditionOSDSettingsPending, problems...)
 }

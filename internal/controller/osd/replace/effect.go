@@ -43,7 +43,7 @@ func Effect(cl *cephv1.CephCluster, observed observe.Observed, next plan.Action)
 	}
 
 	// The effect edits a copy of the saved state, so that the observed state stays as it was read.
-	b := &builder{State: observed.State, cl: cl, observed: observed, action: next, event: step.event, message: next.Message}
+	b := &builder{State: observed.State, cl: cl, observed: observed, action: next, event: step.event, message: next.String()}
 	if b.Saved != nil {
 		b.toSave = *b.Saved
 		if b.toSave.Attempt != nil {
@@ -244,7 +244,7 @@ func refuse(b *builder) {
 
 	// The time and the uuid are those of the first refusal. They keep a request that becomes valid much later, or for a
 	// new OSD with the same id, from being accepted.
-	b.annotate(names.ReplaceRefusedAnnotation, b.Refusal.Text())
+	b.annotate(names.ReplaceRefusedAnnotation, plan.RefusalText(b.Refusal))
 	if b.RefusedText == "" {
 		record, _ := reports.OnDeployment(b.observed.Deployment)
 		b.annotate(names.ReplaceRefusedUUIDAnnotation, cmp.Or(b.Initial.UUID, record.UUID))

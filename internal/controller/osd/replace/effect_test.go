@@ -49,7 +49,7 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 			ID:      5,
 			Saved:   &saved,
 			Initial: saved,
-			Refusal: &plan.Refusal{Reason: "R", Message: "m"},
+			Refusal: &cephv1.Problem{Reason: "R", Message: "m"},
 			Match:   &wire.Match{OSD: 5, Device: "/dev/sdx", Warnings: []string{"it is smaller"}},
 		},
 	}
@@ -125,7 +125,7 @@ func TestRefusalTimestamp(t *testing.T) {
 	for earlierRefusal, wantRecorded := range map[string]bool{"": true, "InsufficientCapacity: another": false} {
 		observed := observe.Observed{
 			Deployment: deployment,
-			State:      plan.State{ID: 5, RefusedText: earlierRefusal, Refusal: &plan.Refusal{Reason: "R"}},
+			State:      plan.State{ID: 5, RefusedText: earlierRefusal, Refusal: &cephv1.Problem{Reason: "R"}},
 		}
 
 		result := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.Refuse})

@@ -19,6 +19,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -209,7 +210,7 @@ func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan
 			continue
 		}
 		interval := 30 * time.Second
-		if !entry.Action.Blocked {
+		if !entry.Action.NeedsPerson() && entry.Action.Poll != plan.PollUser {
 			interval = max(2*time.Second, plan.DrainPoll(entry.State, entry.Action, observed.Now))
 		}
 		if result.Next == 0 || interval < result.Next {
@@ -228,11 +229,13 @@ func replacements(observed OverviewState, published []cephv1.OSDReplacement) []c
 			continue
 		}
 
+		problem := entry.problem()
 		item := cephv1.OSDReplacement{
 			ID:         entry.State.ID,
 			Operation:  string(entry.State.Operation),
 			Phase:      entry.Action.Phase,
-			WaitingFor: entry.Action.Text(),
+			WaitingFor: problem.Message,
+			Remedy:     problem.Remedy,
 			Reason:     entry.Action.Reason,
 			Since:      metav1.NewTime(observed.Now),
 		}
@@ -257,20 +260,7 @@ func replacements(observed OverviewState, published []cephv1.OSDReplacement) []c
 			item.Since = previous.Since
 		}
 
-		// Only a drain shows progress.
 		item.Progress = drainProgress(entry, observed.Now, previous.Progress)
-		if item.Phase == cephv1.OSDReplacementDraining {
-			// Ceph's PG message changes constantly; fixed text avoids a status write each time.
-			if entry.Action.Reason == "Draining" {
-				item.WaitingFor = "its data is being moved to other OSDs"
-			}
-		} else {
-			item.Progress = ""
-		}
-
-		if entry.SpecAdvice != "" {
-			item.WaitingFor += cephv1.WithHint("; "+entry.SpecAdvice, "")
-		}
 		items = append(items, item)
 	}
 	return items
@@ -310,8 +300,21 @@ func trimToFit(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDRepla
 		slices.DeleteFunc(slices.Clone(entries), func(entry Entry) bool { return omitted[entry.State.ID] })
 }
 
-// stuck reports whether the user has to correct something. Waiting for the swap is normal.
-func (e Entry) stuck() bool { return e.Action.Blocked && e.Action.Reason != "AwaitingSwap" }
+// problem returns the entry's next step or wait, as the status shows it.
+func (e Entry) problem() cephv1.Problem {
+	problem := e.Action.Problem
+	problem.Subject = ceph.OSDName(e.State.ID)
+	problem.Severity = cmp.Or(problem.Severity, cephv1.Waiting)
+
+	// Ceph's PG message changes constantly; fixed text avoids a status write each time.
+	if problem.Reason == "Draining" {
+		problem.Message = "its data is being moved to other OSDs"
+	}
+	if e.SpecAdvice != "" {
+		problem.Message += "; " + e.SpecAdvice
+	}
+	return problem
+}
 
 // newlyBlockedEvents returns a warning for each replacement that is blocked for another reason than in the previous status.
 // Controller emits the event of a refusal itself when it stores the refusal. So a refusal is reported here only for a Deployment
@@ -325,11 +328,11 @@ func newlyBlockedEvents(entries []Entry, old []cephv1.OSDReplacement) []kit.Even
 			reason = "OSDReplaceRefused"
 			reported = reported || entry.Action.Reason != plan.DoNotReconcileReason
 		}
-		if reported || !entry.stuck() || entry.Deployment == nil {
+		if reported || !entry.Action.NeedsPerson() || entry.Deployment == nil {
 			continue
 		}
 
-		message := fmt.Sprintf("osd.%d: %s", entry.State.ID, entry.Action.Text())
+		message := fmt.Sprintf("osd.%d: %s", entry.State.ID, entry.Action.Problem)
 		onCluster := kit.Event{Warning: true, Reason: entry.State.Operation.EventReason(reason), Message: message}
 		onDeployment := onCluster
 		onDeployment.Object = entry.Deployment
@@ -375,11 +378,11 @@ func drainProgress(entry Entry, now time.Time, before string) string {
 	return text + ")"
 }
 
-// condition returns the condition of the given type, which summarizes either the removals or all other operations. Its message
-// lists the refused requests first, then the blocked ones, then those in progress.
+// condition returns the condition of the given type, which summarizes either the removals or all other operations. It
+// lists the refused requests first, and then the blocked ones.
 func condition(observed OverviewState, conditionType string) kit.Condition {
-	var refused, blocked, inProgress []string
-	blockedReason := ""
+	var refused, blocked []cephv1.Problem
+	var inProgress []string
 	for _, entry := range observed.Entries {
 		if entry.Action.Kind == plan.None || entry.Action.Phase == "" {
 			continue
@@ -389,32 +392,26 @@ func condition(observed OverviewState, conditionType string) kit.Condition {
 			continue // the other condition reports it
 		}
 
-		line := fmt.Sprintf("osd.%d: %s", entry.State.ID, entry.Action.Text())
 		switch {
 		case entry.Action.Phase == cephv1.OSDReplacementRefused:
-			refused = append(refused, line)
-		case entry.stuck():
-			blocked = append(blocked, line)
-			blockedReason = entry.Action.Reason
+			refused = append(refused, entry.problem())
+		case entry.Action.NeedsPerson():
+			blocked = append(blocked, entry.problem())
 		default:
 			inProgress = append(inProgress, fmt.Sprintf("osd.%d: %s", entry.State.ID, entry.Action.Phase))
 		}
 	}
 
-	result := kit.Condition{Type: conditionType, Status: metav1.ConditionTrue}
-	switch {
-	case len(refused) > 0:
-		result.Status = metav1.ConditionFalse
-		result.Reason = "Refused"
-	case len(blocked) > 0:
-		result.Status = metav1.ConditionFalse
-		result.Reason = blockedReason
-	case len(inProgress) > 0:
-		result.Reason = "InProgress"
-	default:
-		return kit.Condition{Type: conditionType} // removes the condition
+	// Work in progress is no problem of the cluster. status.storage.replacements says what it waits for.
+	problems := slices.Concat(refused, blocked)
+	if len(problems) == 0 && len(inProgress) > 0 {
+		return kit.Condition{Type: conditionType, Status: metav1.ConditionTrue, Reason: "InProgress", Message: kit.FewOf(inProgress, "; ")}
 	}
-	result.Message = kit.FewOf(slices.Concat(refused, blocked, inProgress), "; ")
+
+	result := kit.Reporting(conditionType, problems...)
+	if len(refused) > 0 {
+		result.Reason = "Refused"
+	}
 	return result
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 )
 
@@ -56,7 +57,7 @@ func TestDrainBlockerIsReported(t *testing.T) {
 			Entries: []Entry{
 				{
 					State:  plan.State{ID: 5},
-					Action: plan.Action{Kind: plan.Wait, Phase: cephv1.OSDReplacementDraining, Reason: c.reason, Message: "the message", Hint: "the hint"},
+					Action: plan.Action{Kind: plan.Wait, Phase: cephv1.OSDReplacementDraining, Reason: c.reason, Message: "the message", Remedy: advice.Do("the hint")},
 				},
 			},
 		}

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -18,6 +17,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
@@ -164,14 +164,13 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 		// Whoever has swapped the disk wants a replacement, or has pulled the wrong disk. A purge would leave the new
 		// disk unused, and end the condition that tells the user what to do.
 		if osd.Swap.Found != nil && osd.availableToPolicy() {
-			remedy := "see the condition " + names.ConditionDiskSwapped + ", or request the removal yourself"
-			osd.Excuse = cmp.Or(osd.Excuse, cephv1.WithHint("its disk was swapped", remedy))
+			osd.Excuse = cmp.Or(osd.Excuse, &cephv1.Problem{Message: "its disk was swapped"})
 		}
 
 		// While the osd controller is not ready, the OSD may be down because of an untried pod template: a recreated Deployment gets
 		// that template even if the update is blocked and has annotated no Deployment yet.
 		if osdsUnfinished && osd.availableToPolicy() {
-			osd.Excuse = cmp.Or(osd.Excuse, cephv1.WithHint("status.components.osd is not Ready", "resolve that, or request the removal yourself"))
+			osd.Excuse = cmp.Or(osd.Excuse, &cephv1.Problem{Message: "status.components.osd is not Ready"})
 		}
 
 		// An update has restarted this OSD and is not complete. Any OSD may be down only because of that update's template, so all
@@ -258,7 +257,7 @@ func readPolicyOSD(ctx context.Context, cl *cephv1.CephCluster, snapshot *view.V
 // that is merely away are sound, and purging would discard their keys.
 func (o PolicyOSD) failedOnReadyNode() bool {
 	downAndOut := !bool(o.Up) && !bool(o.In)
-	return o.Intact && downAndOut && o.Liveness != plan.MayWork && o.NodeReadySince != nil && o.Excuse == ""
+	return o.Intact && downAndOut && o.Liveness != plan.MayWork && o.NodeReadySince != nil && o.Excuse == nil
 }
 
 // availableToPolicy reports whether the OSD is neither part of an operation nor paused or stopped by the user.
@@ -336,8 +335,7 @@ func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold string
 // Plan implements kit.Controller.
 func (*Policy) Plan(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	result := planMigration(cl, observed)
-	result.Conditions = append(result.Conditions, removalCondition(cl, observed))
-	result.Conditions = append(result.Conditions, swappedCondition(cl, observed)...)
+	result.Conditions = append(result.Conditions, removalCondition(cl, observed), swappedCondition(cl, observed))
 
 	var changes kit.Each
 	for _, osd := range observed.OSDs {
@@ -366,39 +364,45 @@ func (*Policy) Plan(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 
 // removalCondition reports why OSDs that are down and out are not removed.
 func removalCondition(cl *cephv1.CephCluster, observed PolicyState) kit.Condition {
-	const field = "spec.removeOSDsIfOutAndSafeToRemove"
-	var kept []string
-	for _, osd := range observed.OSDs {
-		downAndOut := !bool(osd.Up) && !bool(osd.In)
-		exempt := osd.Excuse != "" || observed.Hold != "" || !autoRemovalEnabled(cl)
-		if osd.Intact && osd.availableToPolicy() && downAndOut && exempt {
-			kept = append(kept, strings.TrimSuffix(ceph.OSDName(osd.ID)+": "+cmp.Or(observed.Hold, osd.Excuse), ": "))
-		}
+	if !cl.Spec.RemoveOSDsIfOutAndSafeToRemove {
+		return kit.Reporting(names.ConditionOSDAutoRemoval)
 	}
 
-	condition := kit.Condition{
-		Type:    names.ConditionOSDAutoRemoval,
-		Status:  metav1.ConditionTrue,
-		Reason:  "Enabled",
-		Message: "OSDs that have been down and out for an hour are purged",
+	// heldBy keeps every OSD from being removed, and so is reported instead of an OSD's own excuse.
+	setting := cephv1.Problem{Reason: "Enabled", Message: "OSDs that have been down and out for an hour are purged"}
+	var heldBy *cephv1.Problem
+	if !autoRemovalEnabled(cl) {
+		setting = cephv1.Problem{
+			Reason: reasonInherited,
+			Message: "spec.removeOSDsIfOutAndSafeToRemove is ignored because it was set before Castellan managed the cluster, " +
+				"and unlike in Rook it purges OSDs",
+			Remedy: advice.Do("remove it, and set it again to allow that"),
+		}
+		heldBy = &setting
+	} else if observed.Hold != "" {
+		heldBy = &cephv1.Problem{Message: observed.Hold}
 	}
-	switch {
-	case !cl.Spec.RemoveOSDsIfOutAndSafeToRemove:
-		return kit.Condition{Type: condition.Type}
-	case !autoRemovalEnabled(cl):
-		condition.Reason = reasonInherited
-		condition.Message = field + " is ignored because it was set before Castellan managed the cluster, and unlike in Rook it purges OSDs; " +
-			"remove it, and set it again to allow that"
-	case len(kept) > 0:
-		condition.Reason = "RemovalSuspended"
-		condition.Message = "the disks may be sound"
+
+	var kept []cephv1.Problem
+	for _, osd := range observed.OSDs {
+		cause := cmp.Or(heldBy, osd.Excuse)
+		downAndOut := !bool(osd.Up) && !bool(osd.In)
+		if !osd.Intact || !osd.availableToPolicy() || !downAndOut || cause == nil {
+			continue
+		}
+
+		name := ceph.OSDName(osd.ID)
+		problem := cephv1.Problem{Reason: "RemovalSuspended", Severity: cephv1.Warning, Subject: name, Message: name + " is not removed"}
+		if cause == &setting {
+			problem.Reason = reasonInherited
+		}
+		kept = append(kept, problem.Because(cause))
 	}
 
 	if len(kept) > 0 {
-		condition.Status = metav1.ConditionFalse
-		condition.Message += "; not removed: " + kit.FewOf(kept, "; ")
+		return kit.Reporting(names.ConditionOSDAutoRemoval, kept...)
 	}
-	return condition
+	return kit.Condition{Type: names.ConditionOSDAutoRemoval, Status: metav1.ConditionTrue, Reason: setting.Reason, Message: setting.String()}
 }
 
 // planMigration requests the next migration, lowest id first, and reports the overall progress. It also maintains
@@ -446,28 +450,31 @@ func planMigration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	case !migrationConfirmed(cl):
 		condition = kit.Condition{Type: condition.Type}
 	case !cl.Status.SeenUnset.Migration:
-		condition.Reason = reasonInherited
-		condition.Message += "spec.storage.migration.confirmation is ignored because it was set before Castellan managed the cluster; " +
-			"remove it, and set it again to recreate them"
+		inherited := cephv1.Problem{
+			Reason: reasonInherited, Severity: cephv1.Warning,
+			Message: condition.Message + "spec.storage.migration.confirmation is ignored because it was set before Castellan managed the cluster",
+			Remedy:  advice.Do("remove it, and set it again to recreate them"),
+		}
+		condition.Reason = inherited.Reason
+		condition.Message = inherited.String()
 		if pending > 0 {
-			condition.Status = metav1.ConditionFalse
+			condition = kit.Reporting(condition.Type, inherited)
 		}
 	case pending == 0 && encrypted < len(observed.OSDs):
 		// "Complete" would pass for "all is encrypted", although the spec may just have missed these OSDs.
-		condition.Status = metav1.ConditionFalse
-		condition.Reason = "NotSelected"
-		condition.Message = fmt.Sprintf("only %d of %d OSDs are known to be encrypted, and the spec selects no other", encrypted, len(observed.OSDs))
-		condition.Hint = "set encrypted in their device sets, or encryptedDevice for OSDs on hosts; " +
-			"if they are to stay unencrypted, remove spec.storage.migration.confirmation"
+		condition = kit.Reporting(condition.Type, cephv1.Problem{
+			Reason:  "NotSelected",
+			Message: fmt.Sprintf("only %d of %d OSDs are known to be encrypted, and the spec selects no other", encrypted, len(observed.OSDs)),
+			Remedy: advice.Do("set encrypted in their device sets, or encryptedDevice for OSDs on hosts").
+				Then("if they are to stay unencrypted, remove spec.storage.migration.confirmation"),
+		})
 	case pending == 0:
 		condition.Reason = "Complete"
 		condition.Message = fmt.Sprintf("all %d OSDs are encrypted", encrypted)
 	case len(busy) > 0:
 		condition.Message += "waiting for " + kit.Few(busy) + " (see status.storage.replacements)"
 	case len(ready) == 0:
-		condition.Status = metav1.ConditionFalse
-		condition.Reason = "NotMigratable"
-		condition.Message += kit.FewOf(blocked, "; ")
+		condition = kit.Reporting(condition.Type, cephv1.Problem{Reason: "NotMigratable", Message: condition.Message + kit.FewOf(blocked, "; ")})
 	case observed.Hold != "":
 		condition.Message += "waiting, because " + observed.Hold
 	case !observed.Clean:

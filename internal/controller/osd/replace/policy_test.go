@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"k8s.io/utils/ptr"
+
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -122,7 +124,7 @@ func TestObserveDecisions(t *testing.T) {
 			}{
 				{text: "intact", applies: osd.Intact},
 				{text: "on a ready node", applies: osd.NodeReadySince != nil},
-				{text: "excused", applies: osd.Excuse != ""},
+				{text: "excused", applies: osd.Excuse != nil},
 				{text: "safe", applies: osd.Safe},
 				{text: "to migrate", applies: osd.Migrate},
 				{text: "blocked", applies: osd.Blocker != ""},
@@ -137,7 +139,7 @@ func TestObserveDecisions(t *testing.T) {
 				}
 			}
 
-			detail := osd.Excuse + observed.Hold
+			detail := ptr.Deref(osd.Excuse, cephv1.Problem{}).String() + observed.Hold
 			if found := osd.Swap.Found; found != nil {
 				detail += fmt.Sprintf("new disk %q %s", found.Device, osd.Swap.SpecAdvice)
 			}

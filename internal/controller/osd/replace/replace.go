@@ -225,7 +225,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed observe.Observed) kit
 	}
 	if next.Kind == plan.Wait && observed.Recheck {
 		// Overview usually reports the waits. This one follows from live reads that its cache may not show yet, so it is reported here.
-		return kit.Plan{Wait: &kit.Wait{Reason: next.Reason, Message: next.Text(), For: time.Second}}
+		return kit.Plan{Wait: &kit.Wait{Problem: next.Problem, For: time.Second}}
 	}
 	if next.Kind == plan.Wait {
 		return kit.Plan{Next: max(next.Poll.Interval(), plan.DrainPoll(observed.State, next, observed.JobInputs.Now))}

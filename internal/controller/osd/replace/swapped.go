@@ -17,8 +17,10 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -162,7 +164,7 @@ func doubtSwaps(osds []PolicyOSD, snapshot *view.View) {
 
 		switch {
 		case osd.Liveness == plan.MayWork:
-			found.Doubt = "the OSD is not known to be dead, because " + osd.Why
+			found.Doubt = "the OSD is not known to be dead, because " + osd.Why.Message
 		case intended >= 0:
 			id := awaitingDisk[intended].ID
 			found.Doubt = fmt.Sprintf("osd.%d on %s is down or is to be replaced, and has no new disk; if you have pulled the wrong disk, put it back",
@@ -276,7 +278,7 @@ func (o PolicyOSD) requestReplacement(deployment *appsv1.Deployment) {
 }
 
 // swappedCondition gives the command for each swapped disk whose replacement does not start by itself.
-func swappedCondition(cl *cephv1.CephCluster, observed PolicyState) []kit.Condition {
+func swappedCondition(cl *cephv1.CephCluster, observed PolicyState) kit.Condition {
 	// The OSDs of one disk are requested together.
 	type disk struct{ node, device, doubt string }
 	onDisk := map[disk][]PolicyOSD{}
@@ -287,29 +289,18 @@ func swappedCondition(cl *cephv1.CephCluster, observed PolicyState) []kit.Condit
 		}
 	}
 
-	var lines []string
+	var problems []cephv1.Problem
 	for _, osds := range slices.SortedFunc(maps.Values(onDisk), func(a, b []PolicyOSD) int { return a[0].ID - b[0].ID }) {
-		lines = append(lines, describeSwap(cl, osds))
+		problems = append(problems, describeSwap(cl, osds))
 	}
-
-	condition := kit.Condition{Type: names.ConditionDiskSwapped}
-	switch {
-	case len(lines) > 0:
-		condition.Status = metav1.ConditionTrue
-		condition.Reason = "AwaitingRequest"
-		condition.Message = kit.FewOf(lines, "; ")
-		condition.Hint = cephv1.HintOf(condition.Message)
-	case cephv1.FindCondition(cl.Status.Conditions, names.ConditionDiskSwapped) == nil:
-		return nil
-	}
-	return []kit.Condition{condition}
+	return kit.Reporting(names.ConditionDiskSwapped, problems...)
 }
 
 // maxDoubt limits the text of a node in the condition, in bytes.
 const maxDoubt = 600
 
 // describeSwap describes the swap of the disk that some OSDs were on, with the remedy.
-func describeSwap(cl *cephv1.CephCluster, osds []PolicyOSD) string {
+func describeSwap(cl *cephv1.CephCluster, osds []PolicyOSD) cephv1.Problem {
 	swap := osds[0].Swap
 	var ids []int
 	for _, osd := range osds {
@@ -326,16 +317,22 @@ func describeSwap(cl *cephv1.CephCluster, osds []PolicyOSD) string {
 		text += "; " + swap.SpecAdvice
 	}
 
+	problem := cephv1.Problem{Reason: "AwaitingRequest", Subject: ceph.OSDName(ids[0]), Message: text}
+
 	// The OSD does not count as dead yet. That happens if the serial number belongs to the slot, as the new disk then has the same
 	// one, and the scan cannot show that the old disk has left.
 	if osds[0].swapIsRequest(cl) && osds[0].Liveness == plan.Undecided {
-		return cephv1.WithHint(text+"; "+osds[0].Why, "wait, because the replacement then starts by itself")
+		problem.Severity = cephv1.Waiting
+		problem.Message += "; " + osds[0].Why.Message + ", and the replacement then starts by itself"
+		return problem
 	}
-	return cephv1.WithHint(text, string(swapRemedy(swap, ids)))
+
+	problem.Remedy = swapRemedy(cl, swap, ids)
+	return problem
 }
 
 // swapRemedy returns the next step for a swapped disk of the OSDs with these IDs.
-func swapRemedy(swap Swap, ids []int) advice.Text {
+func swapRemedy(cl *cephv1.CephCluster, swap Swap, ids []int) advice.Remedy {
 	found := swap.Found
 	if swap.Wipe != nil {
 		return swap.Wipe.Advice(swap.Node, "use another one")
@@ -349,12 +346,15 @@ func swapRemedy(swap Swap, ids []int) advice.Text {
 		arguments += advice.Format(" --with %s", found.Device)
 	}
 
-	remedy := advice.Format("run `kubectl castellan osd replace %s`", arguments)
+	remedy := advice.Do("request the replacement")
 	if found.Doubt != "" {
-		remedy = "if the replacement is intended, " + remedy
+		remedy = advice.Do("if the replacement is intended, request it")
 	}
+	remedy = remedy.Plugin(cl.Namespace, "osd replace %s", arguments)
+
 	if found.Elsewhere {
-		remedy += advice.Format("; to add the disk as another OSD instead, run kubectl castellan osd remove %s and request a rescan", advice.List(ids, " "))
+		return remedy.Then("to add the disk as another OSD instead, remove the old one").
+			Plugin(cl.Namespace, "osd remove %s", advice.List(ids, " ")).And(scan.Rescan(cl))
 	}
 	return remedy
 }

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -217,11 +218,10 @@ func (list withheldDisks) String() string {
 }
 
 func (list withheldDisks) condition(cl *cephv1.CephCluster) kit.Condition {
-	hint := fmt.Sprintf("deselect those to keep; kubectl castellan status --devices shows all; "+
-		"to format them, run `kubectl -n %s annotate --overwrite cephcluster %s %s=%s %s`",
-		cl.Namespace, cl.Name, names.UseDisksAnnotation, list.token(), names.FieldManagerFlag)
-	return kit.Condition{
-		Type: names.ConditionDisksAwaitConsent, Status: metav1.ConditionTrue, Reason: "UnusedAtAdoption",
-		Message: "spec.storage selects disks that were unused when the cluster was adopted: " + list.String(), Hint: hint,
-	}
+	remedy := advice.Do("deselect those to keep; this shows all").Plugin(cl.Namespace, "status --devices").Then("to format them, agree").
+		Kubectl(cl.Namespace, "annotate --overwrite cephcluster %s %s=%s %s", cl.Name, names.UseDisksAnnotation, list.token(), advice.Text(names.FieldManagerFlag))
+	return kit.Reporting(names.ConditionDisksAwaitConsent, cephv1.Problem{
+		Reason: "UnusedAtAdoption", Severity: cephv1.Warning, Remedy: remedy,
+		Message: "spec.storage selects disks that were unused when the cluster was adopted: " + list.String(),
+	})
 }

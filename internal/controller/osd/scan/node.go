@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -34,11 +35,9 @@ const (
 	nodeUnavailable
 )
 
-// planNode adds to plan the creation or deletion of a node's prepare Job, if one is due. It returns the node's state and a message.
-//
-// The caller extracts a remedy from that message. Text that the node has reported is untrusted, so it goes through
-// cephv1.WithHint, which keeps it from passing as a remedy.
-func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, plan *kit.Plan) (nodeState, string, error) {
+// planNode adds to plan the creation or deletion of a node's prepare Job, if one is due. It returns the node's state and, unless
+// it is done, what it waits for.
+func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, plan *kit.Plan) (nodeState, cephv1.Problem, error) {
 	request, hash := requestFor(cl, observed, node)
 	report := observed.Reports[node.Name]
 	job := observed.Jobs[node.Name]
@@ -50,17 +49,17 @@ func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, pl
 	// The order of the cases matters: after this switch, the node has a Job.
 	switch {
 	case completed && !running:
-		state, why := evaluateCompletedScan(cl, observed, node, request)
-		return state, cephv1.WithHint(why, ""), nil
+		state, problem := evaluateCompletedScan(cl, observed, node, request)
+		return state, problem, nil
 	case !running && observed.Preparing[node.Host]:
-		return nodeBusy, "a new disk of an OSD is being prepared", nil
+		return busy("a new disk of an OSD is being prepared")
 	case job == nil:
 		return startPrepareJob(cl, observed, node, request, plan)
 	case running && report.Request != job.Labels[names.RequestLabel] && wipeWithdrawn(job, request):
 		// The Job has not reported yet, so deleting it interrupts no OSD creation: a Job wipes before its
 		// first report, and creates OSDs only after it.
 		plan.Delete = append(plan.Delete, jobs.Ref(job))
-		return nodeBusy, "its prepare Job is being deleted because the disks to wipe have changed", nil
+		return busy("its prepare Job is being deleted because the disks to wipe have changed")
 	}
 
 	// A Job that has succeeded without a report is repeated as soon as a stale cache is ruled out: someone has deleted the report.
@@ -78,31 +77,32 @@ func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, pl
 	switch {
 	case run.Delete != nil:
 		plan.Delete = append(plan.Delete, run.Delete)
-		return nodeBusy, "its earlier prepare Job is being deleted", nil
+		return busy("its earlier prepare Job is being deleted")
 	case run.Sidecar != "" && completed:
 		plan.Delete = append(plan.Delete, jobs.Ref(job))
-		return nodeBusy, "its prepare Job is done, and is being deleted to stop container " + run.Sidecar, nil
+		return busy("its prepare Job is done, and is being deleted to stop container " + run.Sidecar)
 	case run.State == jobs.Failed:
-		return nodeBroken, cephv1.WithHint(describeFailedJob(report, job, completed || failed), ""), nil
+		showDevices := advice.Do("see why each device was used or skipped").Plugin(cl.Namespace, "status --devices")
+		return nodeBroken, cephv1.Problem{Message: describeFailedJob(report, job, completed || failed), Remedy: showDevices}, nil
 	case observed.Resolved.Waiting[node.Name] != "":
-		return nodeUnavailable, observed.Resolved.Waiting[node.Name], nil
+		return nodeUnavailable, unavailableNode(observed, node), nil
 	case run.Stuck:
-		return nodeBroken, run.Problem, nil
+		return nodeBroken, *run.Problem, nil
 	case report.Lingering(job) != "":
-		return nodeBusy, cephv1.WithHint(report.Lingering(job), spec.StalledRemedy), nil
+		return nodeBusy, cephv1.Problem{Message: report.Lingering(job), Remedy: spec.StalledRemedy}, nil
 	}
-	return nodeBusy, describeRunningJob(job, hash, observed.Now), nil
+	return busy(describeRunningJob(job, hash, observed.Now))
 }
 
 // evaluateCompletedScan evaluates the report of a scan that has answered the current request.
-func evaluateCompletedScan(cl *cephv1.CephCluster, observed Observed, node selection.Node, request wire.Provision) (nodeState, string) {
+func evaluateCompletedScan(cl *cephv1.CephCluster, observed Observed, node selection.Node, request wire.Provision) (nodeState, cephv1.Problem) {
 	report := observed.Reports[node.Name]
 	if node.Refused != "" && report.Unselected {
-		return nodeBroken, "no OSD is created: " + node.Refused
+		return nodeBroken, cephv1.Problem{Message: "no OSD is created: " + node.Refused}
 	}
 
 	if slices.ContainsFunc(report.Unused, func(d wire.Device) bool { return d.Reason == wire.SpecInDoubt }) {
-		return nodeBroken, "no further OSD is created: " + node.Selection.Doubt
+		return nodeBroken, cephv1.Problem{Message: "no further OSD is created: " + node.Selection.Doubt}
 	}
 
 	if devices := withoutPulledDisks(report.Missing, observed.Slots[node.Name]); len(devices) > 0 {
@@ -110,47 +110,75 @@ func evaluateCompletedScan(cl *cephv1.CephCluster, observed Observed, node selec
 		if node.Index >= 0 && len(cl.Spec.Storage.Nodes[node.Index].Devices) > 0 {
 			field = fmt.Sprintf("spec.storage.nodes[%d].devices", node.Index)
 		}
-		return nodeMissingDevices, field + ": the node has no device " + strings.Join(devices, ", ")
+		return nodeMissingDevices, cephv1.Problem{
+			Message: field + ": the node has no device " + strings.Join(devices, ", "), Remedy: missingDeviceRemedy(cl, report),
+		}
 	}
 
 	// The scan is complete and its report still lists the other cluster's disks, so the wipe has not happened.
 	if len(request.Wipe) > 0 {
 		// The wipe is not retried, because a retry could catch the OSDs of a running cluster while they restart.
-		return nodeBroken, fmt.Sprintf("spec.cleanupPolicy.wipeDevicesFromOtherClusters: %s; deselect the disks, "+
-			"or retry with a new value of the annotation %s", strings.Join(report.Problems, "; "), names.RescanAnnotation)
+		return nodeBroken, cephv1.Problem{
+			Message: "spec.cleanupPolicy.wipeDevicesFromOtherClusters: " + strings.Join(report.Problems, "; "),
+			Remedy:  advice.Do("deselect the disks").Otherwise(Rescan(cl)),
+		}
 	}
-	return nodeDone, ""
+	return nodeDone, cephv1.Problem{}
+}
+
+// missingDeviceRemedy returns the remedy for a device that the spec names and the node lacks. A disk that holds an OSD, and that the
+// spec does not name, may have replaced that device.
+func missingDeviceRemedy(cl *cephv1.CephCluster, report Report) advice.Remedy {
+	const examples = 8
+	if successors := report.UnnamedOSDs; len(successors) > 0 {
+		return advice.Do("if the disk was replaced, put the new one into the entry, which is %s; otherwise correct or remove the entry",
+			advice.List(successors[:min(len(successors), examples)], " or "))
+	}
+	return advice.Do("correct or remove the entry, or attach the device").And(Rescan(cl))
+}
+
+// busy returns the result of planNode for a node whose provisioning is in progress.
+func busy(message string) (nodeState, cephv1.Problem, error) {
+	return nodeBusy, cephv1.Problem{Message: message}, nil
+}
+
+// unavailableNode returns the problem of a node that accepts no pods.
+func unavailableNode(observed Observed, node selection.Node) cephv1.Problem {
+	return cephv1.Problem{
+		Message: observed.Resolved.Waiting[node.Name],
+		Remedy:  advice.Do("uncordon or repair node %s, or deselect it in spec.storage", node.Name),
+	}
 }
 
 // startPrepareJob creates a node's Job unless something prevents it.
-func startPrepareJob(cl *cephv1.CephCluster, observed Observed, node selection.Node, request wire.Provision, plan *kit.Plan) (nodeState, string, error) {
-	if unavailable := observed.Resolved.Waiting[node.Name]; unavailable != "" {
-		return nodeUnavailable, unavailable, nil
+func startPrepareJob(cl *cephv1.CephCluster, observed Observed, node selection.Node, request wire.Provision, plan *kit.Plan) (nodeState, cephv1.Problem, error) {
+	if observed.Resolved.Waiting[node.Name] != "" {
+		return nodeUnavailable, unavailableNode(observed, node), nil
 	}
 	if why := observed.UnknownSlots[node.Host]; why != "" {
 		plan.Next = 2 * time.Second // poll: destroying an OSD triggers no watch event
-		return nodeBusy, why, nil
+		return busy(why)
 	}
 	if other := observed.DiskWriters[node.Host]; other != "" {
 		plan.Next = 2 * time.Second // poll: not all pods that write to disks are watched
-		return nodeBusy, other + " is using its disks", nil
+		return busy(other + " is using its disks")
 	}
 
 	user := spec.PrepareUser(&cl.Spec)
 	job, err := spec.Job(observed.Cluster, spec.Prepare{Node: node.Name, Host: node.Host, Request: request, User: user})
 	if err != nil {
-		return nodeBroken, "", fmt.Errorf("building the prepare Job of node %s: %w", node.Name, err)
+		return nodeBroken, cephv1.Problem{}, fmt.Errorf("building the prepare Job of node %s: %w", node.Name, err)
 	}
 
 	// On a host with OSDs, a slot may have become free since the cache was read. The scan could then turn the replacement
 	// disk into a new OSD, so the slots are checked live first.
 	if !observed.OSDHosts[node.Host] {
 		plan.Create = append(plan.Create, job)
-		return nodeBusy, "its prepare Job is starting", nil
+		return busy("its prepare Job is starting")
 	}
 	check := AllSlotsKnown{Host: node.Host, Known: IDs(request.Pending), Unlabelled: observed.Unlabelled[node.Host]}
 	plan.Do = append(plan.Do, kit.Confirmed{Check: check, Then: kit.Create{Object: job}})
-	return nodeBusy, "its prepare Job is starting", nil
+	return busy("its prepare Job is starting")
 }
 
 // requestFor returns the request of a node's Job, and the hash whose change causes a new scan.

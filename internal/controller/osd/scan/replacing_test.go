@@ -80,7 +80,7 @@ func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 		t.Fatalf("without a replacement: plan = %s, want the wait DeviceMissing", plan)
 	}
 	rescan := "kubectl -n " + cl.Namespace + " annotate --overwrite cephcluster " + cl.Name + " " + names.RescanAnnotation + "="
-	if !strings.Contains(plan.Wait.Hint, rescan) || strings.Contains(plan.Wait.Message, names.RescanAnnotation) {
+	if !strings.Contains(plan.Wait.Hint(), rescan) || strings.Contains(plan.Wait.Message, names.RescanAnnotation) {
 		t.Errorf("wait = %s, want the command %q in its hint and no remedy in its message", plan.Wait, rescan)
 	}
 }

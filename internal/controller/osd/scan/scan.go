@@ -19,7 +19,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/osd/selection"
@@ -64,6 +63,8 @@ type Observed struct {
 	Leftovers []kit.Object
 	// WipeableFSIDs lists the fsids of other clusters whose disks are to be wiped, from a live read.
 	WipeableFSIDs []string
+	// WipeProblem is why that read has failed, or nil.
+	WipeProblem *cephv1.Problem
 	// DeviceHashes maps each node to a hash of the discovery daemon's latest device list.
 	DeviceHashes map[string]string
 	// Restarts holds the creation time of the operator's pod for each node that it is to scan (see Restarts).
@@ -106,47 +107,48 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return plan
 	}
 
-	// Plan each node, and sort its message into a group. While a disk is being replaced, the node's problems count as part
+	// Plan each node, and sort its problem into a group. While a disk is being replaced, the node's problems count as part
 	// of the replacement, and not as a provisioning failure.
-	results := outcome{nodeOf: map[string]string{}}
+	var results outcome
 	for _, node := range observed.Resolved.Nodes {
-		state, why, err := planNode(cl, observed, node, &plan)
+		state, problem, err := planNode(cl, observed, node, &plan)
 		if err != nil {
 			plan.Err = err
 			return plan
 		}
 
-		results.remedy = cmp.Or(results.remedy, cephv1.HintOf(why))
+		problem.Subject = "node/" + node.Name
 		replacing := osdsBeingReplaced(observed, node)
 		hasProblem := state == nodeBroken || state == nodeMissingDevices || state == nodeUnavailable
 		switch {
 		case state == nodeBusy && replacing != "":
 			plan.Next = cmp.Or(plan.Next, 30*time.Second) // the replacement's condition reports the blocker
 		case state == nodeBusy:
-			results.add(&results.busy, node.Name, why)
+			results.busy = append(results.busy, problem)
 		case hasProblem && replacing != "":
-			results.add(&results.replacing, node.Name, "while scanning for the new disk of "+replacing+": "+why)
+			problem.Message = "while scanning for the new disk of " + replacing + ": " + problem.Message
+			results.replacing = append(results.replacing, problem)
 		case state == nodeBroken:
-			results.add(&results.broken, node.Name, why)
-			if _, succeeded, ended := kube.JobEnd(observed.Jobs[node.Name]); ended && !succeeded {
-				results.scanFailed = true
-			}
+			results.broken = append(results.broken, problem)
 		case state == nodeMissingDevices:
-			results.add(&results.missingDevices, node.Name, why)
-			results.lacksDevice = true
-			results.successors = append(results.successors, observed.Reports[node.Name].UnnamedOSDs...)
+			results.missingDevices = append(results.missingDevices, problem)
 		case state == nodeUnavailable:
-			results.add(&results.unavailable, node.Name, "device scan postponed until the node accepts pods: "+why)
+			problem.Message = "device scan postponed until the node accepts pods: " + problem.Message
+			results.unavailable = append(results.unavailable, problem)
 		}
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(observed.Unscanned)) {
 		osds := osdsBeingReplaced(observed, selection.Node{Name: name})
-		results.add(&results.broken, name, "it is not scanned for the new disk of "+osds+" as long as "+observed.Unscanned[name])
+		results.broken = append(results.broken, cephv1.Problem{
+			Subject: "node/" + name, Message: "it is not scanned for the new disk of " + osds + " as long as " + observed.Unscanned[name],
+		})
 	}
 	for _, problem := range observed.Resolved.Problems {
-		results.broken = append(results.broken, problem.Field+": "+problem.Message)
-		results.remedy = cmp.Or(cephv1.HintOf(problem.Message), results.remedy)
+		results.broken = append(results.broken, cephv1.Problem{Message: problem.String()})
+	}
+	if observed.WipeProblem != nil {
+		results.broken = append(results.broken, *observed.WipeProblem)
 	}
 
 	// Add the OSDs on PVCs. Their actions are independent of those of the nodes.
@@ -157,10 +159,9 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	plan = kit.Join(plan, sets.Plan)
 
-	results.remedy = cmp.Or(results.remedy, sets.Remedy)
 	results.busy = append(results.busy, sets.Busy...)
 	results.broken = append(results.broken, sets.Broken...)
 	results.missingDevices = append(results.missingDevices, sets.Pending...)
-	summarize(cl, observed, results, &plan)
+	summarize(observed, results, &plan)
 	return plan
 }

@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,7 +46,7 @@ func TestStuckPrepareJob(t *testing.T) {
 			t.Errorf("state = %v (%q, %v), plan = %s; want state %v and no change", state, why, err, plan, want)
 		}
 		for _, s := range message {
-			if !strings.Contains(why, s) {
+			if !strings.Contains(why.String(), s) {
 				t.Errorf("%q does not contain %q", why, s)
 			}
 		}
@@ -92,7 +93,7 @@ func TestMissingDevice(t *testing.T) {
 	})
 	plan = kit.Plan{}
 	state, why, err := planNode(cl, observed, node, &plan)
-	if err != nil || state != nodeMissingDevices || !strings.Contains(why, "spec.storage.nodes[0].devices: the node has no device /dev/nowhere") {
+	if err != nil || state != nodeMissingDevices || !strings.Contains(why.String(), "spec.storage.nodes[0].devices: the node has no device /dev/nowhere") {
 		t.Errorf("state = %v (%q, %v), want nodeMissingDevices with the field and the device", state, why, err)
 	}
 }
@@ -158,57 +159,57 @@ func TestDeviceMissingReason(t *testing.T) {
 	}{
 		{
 			name:       "missing alone",
-			results:    outcome{missingDevices: []string{"n1: no /dev/x"}},
+			results:    outcome{missingDevices: onNode("n1", "no /dev/x")},
 			wantReason: spec.ReasonDeviceMissing,
 			wantParts:  []string{"n1: no /dev/x"},
 		},
 		{
 			name:       "another node is busy",
-			results:    outcome{missingDevices: []string{"n1: no /dev/x"}, busy: []string{"n2: looking"}},
+			results:    outcome{missingDevices: onNode("n1", "no /dev/x"), busy: onNode("n2", "looking")},
 			wantReason: "StorageProblem",
 			wantParts:  []string{"n1: no /dev/x", "n2: looking"},
 		},
 		{
 			name:       "another node has failed",
-			results:    outcome{missingDevices: []string{"n1: no /dev/x"}, broken: []string{"n2: mkfs"}},
+			results:    outcome{missingDevices: onNode("n1", "no /dev/x"), broken: onNode("n2", "mkfs")},
 			wantReason: "StorageProblem",
 			wantParts:  []string{"n1: no /dev/x", "n2: mkfs"},
 		},
 		{
 			name:       "another node's disk is replaced",
-			results:    outcome{missingDevices: []string{"n1: no /dev/x"}, replacing: []string{"n2: osd.3"}},
+			results:    outcome{missingDevices: onNode("n1", "no /dev/x"), replacing: onNode("n2", "osd.3")},
 			wantReason: "StorageProblem",
 			wantParts:  []string{"n1: no /dev/x", "n2: osd.3"},
 		},
 		{
 			name:       "a node is away",
-			results:    outcome{unavailable: []string{"n3: cordoned"}},
+			results:    outcome{unavailable: onNode("n3", "cordoned")},
 			wantReason: spec.ReasonNodeUnavailable,
 			wantParts:  []string{"n3: cordoned"},
 		},
 		{
 			name:       "a node is away, and a device missing",
-			results:    outcome{unavailable: []string{"n3: cordoned"}, missingDevices: []string{"n1: no /dev/x"}},
+			results:    outcome{unavailable: onNode("n3", "cordoned"), missingDevices: onNode("n1", "no /dev/x")},
 			wantReason: spec.ReasonDeviceMissing,
 			wantParts:  []string{"n1: no /dev/x", "n3: cordoned"},
 		},
 		{
 			name:       "a node is away, and another busy",
-			results:    outcome{unavailable: []string{"n3: cordoned"}, busy: []string{"n2: looking"}},
+			results:    outcome{unavailable: onNode("n3", "cordoned"), busy: onNode("n2", "looking")},
 			wantReason: "StorageProblem",
 			wantParts:  []string{"n3: cordoned", "n2: looking"},
 		},
-		{name: "busy alone", results: outcome{busy: []string{"n2: looking"}}, wantReason: "PreparingDisks", wantParts: []string{"n2"}},
+		{name: "busy alone", results: outcome{busy: onNode("n2", "looking")}, wantReason: "PreparingDisks", wantParts: []string{"n2"}},
 	} {
 		var p kit.Plan
-		summarize(&cephv1.CephCluster{}, Observed{}, c.results, &p)
+		summarize(Observed{}, c.results, &p)
 		if p.Wait == nil || p.Wait.Reason != c.wantReason {
 			t.Errorf("%s: wait = %+v, want the reason %s", c.name, p.Wait, c.wantReason)
 			continue
 		}
 		for _, s := range c.wantParts {
-			if !strings.Contains(p.Wait.Message, s) {
-				t.Errorf("%s: %q does not contain %q", c.name, p.Wait.Message, s)
+			if !strings.Contains(p.Wait.String(), s) {
+				t.Errorf("%s: %q does not contain %q", c.name, p.Wait.String(), s)
 			}
 		}
 	}
@@ -260,8 +261,8 @@ func TestJobThatLingersNamesTheDisk(t *testing.T) {
 		{report: Report{State: "completed", Request: hash}, wantNamed: false},
 	} {
 		observed.Reports = map[string]Report{"n1": c.report}
-		message := Plan(cl, observed).Wait.Message
-		if strings.Contains(message, stalled) != c.wantNamed || strings.Contains(message, spec.StalledRemedy) != c.wantNamed {
+		message := Plan(cl, observed).Wait.String()
+		if strings.Contains(message, stalled) != c.wantNamed || strings.Contains(message, spec.StalledRemedy.String()) != c.wantNamed {
 			t.Errorf("report %+v: message = %q, want it to name the disk and the remedy: %t", c.report, message, c.wantNamed)
 		}
 	}
@@ -281,11 +282,10 @@ func TestVolumesAreReadForAReplacement(t *testing.T) {
 }
 
 func TestSameMessageIsListedOnce(t *testing.T) {
-	results := outcome{nodeOf: map[string]string{}, broken: []string{"spec.storage: invalid", "spec.storage: invalid"}}
-	results.add(&results.broken, "n1", "no /dev/x")
-	results.add(&results.broken, "n2", "mkfs")
-	results.add(&results.broken, "n3", "no /dev/x")
-	if got, want := results.join(results.broken), "spec.storage: invalid; n1, n3: no /dev/x; n2: mkfs"; got != want {
+	invalid := cephv1.Problem{Message: "spec.storage: invalid"}
+	problems := slices.Concat([]cephv1.Problem{invalid, invalid}, onNode("n1", "no /dev/x"), onNode("n2", "mkfs"), onNode("n3", "no /dev/x"))
+	want := "spec.storage: invalid; also: node/n1, node/n3: no /dev/x; also: node/n2: mkfs"
+	if got := kit.Describe(merged(problems)...); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -325,4 +325,8 @@ func TestJobThatHasReportedIsReplaced(t *testing.T) {
 			t.Errorf("%s: %d Jobs are deleted (%s, %v), want %d", change, len(plan.Delete), why, err, want)
 		}
 	}
+}
+
+func onNode(node, message string) []cephv1.Problem {
+	return []cephv1.Problem{{Subject: "node/" + node, Message: message}}
 }

@@ -63,7 +63,7 @@ func TestUnusableDisks(t *testing.T) {
 			if len(got.Matches) > 0 || !got.Refused || !strings.Contains(question, c.want) {
 				t.Errorf("%s, %s: %+v, want a refusal with %q", name, how, got, c.want)
 			}
-			remedy := string(got.Wipes[5].Advice("n1", "use another"))
+			remedy := got.Wipes[5].Advice("n1", "use another").String()
 			if advised := strings.Contains(remedy, "`wipefs --all /dev/disk/by-id/ata-X_NEW`"); advised != c.wipe || strings.Contains(question, "wipefs") {
 				t.Errorf("%s, %s: the question is %q and the remedy %q, want the wipe command in the remedy: %t", name, how, question, remedy, c.wipe)
 			}

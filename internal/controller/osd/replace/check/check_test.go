@@ -35,7 +35,7 @@ func TestOrder(t *testing.T) {
 		req.Value = "x"
 		req.Destroyed = true
 		req.PVC = "claim"
-		req.Room = "no room"
+		req.NoRoom = &cephv1.Problem{Message: "no room"}
 		req.Record = nil
 		req.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true
 		req.Copies = []string{"Deployment copy"}
@@ -50,7 +50,7 @@ func TestOrder(t *testing.T) {
 		func() { req.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = false },
 		func() { req.Copies = nil },
 		func() { req.Record = diskRequest().Record },
-		func() { req.Room = "" },
+		func() { req.NoRoom = nil },
 	} {
 		refusal := check.Check(req)
 		if refusal == nil {

@@ -45,7 +45,7 @@ func TestRequestDecisions(t *testing.T) {
 				return fmt.Sprint(cmp.Or(check.Set(f.Request), &plan.Set{}).IDs())
 			}
 			if refusal := check.Check(f.Request); refusal != nil {
-				return refusal.Reason + " | " + refusal.Message
+				return refusal.Reason + " | " + refusal.String()
 			}
 			return "accepted"
 		},

@@ -3,11 +3,11 @@ package check
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // This file finds the OSDs that share a device, and checks that they can be replaced together. Package plan calls them a set.
@@ -76,7 +76,7 @@ func otherOSDs(id int, others []wire.OSD, matches func(wire.OSD) bool) (found []
 
 // sharedDataDisk requires a request for every OSD on the disk. It uses the nodes' records, because
 // `ceph osd metadata` is empty or stale for a down OSD.
-func sharedDataDisk(req Request) *plan.Refusal {
+func sharedDataDisk(req Request) *cephv1.Problem {
 	if req.Metadata {
 		return nil
 	}
@@ -86,12 +86,12 @@ func sharedDataDisk(req Request) *plan.Refusal {
 		return !wire.SameDisk(o.Data, req.Record.Data) && o.HasMetadataOn(req.Record.Data)
 	})
 	if len(metadataOnly) > 0 {
-		return refuse("SharedDisk", "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d: move that away first",
+		return refuse("SharedDisk", advice.Do("move that away first"), "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d",
 			req.Record.Data.Path, osdNames(sortedIDs(metadataOnly)), req.ID)
 	}
 
 	siblings := osdsOnDataDisk(*req.Record, req.Others)
-	if refusal := requireAllRequested(req, plan.OnDisk, req.Record.Data, siblings); refusal != nil {
+	if refusal := requireAllRequested(req, req.Record.Data, siblings); refusal != nil {
 		return refusal
 	}
 
@@ -103,25 +103,25 @@ func sharedDataDisk(req Request) *plan.Refusal {
 
 // sharedMetadataDevice validates a metadata device request. Every OSD with a database on the device is lost with it, so
 // all of them must be known, requested, and possible to rebuild.
-func sharedMetadataDevice(req Request) *plan.Refusal {
+func sharedMetadataDevice(req Request) *cephv1.Problem {
 	if !req.Metadata {
 		return nil
 	}
 
 	device := req.Record.MetadataPart()
 	if device == nil {
-		return refuse("NoMetadataDevice", "osd.%d has no database or WAL on another device than its data", req.ID)
+		return refuse("NoMetadataDevice", nil, "osd.%d has no database or WAL on another device than its data", req.ID)
 	}
 
 	if len(req.Unrecorded) > 0 {
-		return refuse("DiskUnknown",
-			"no disk records exist for %s on the same node, which may have a database on %s too; "+rescanHint, osdNames(req.Unrecorded), describeDisk(*device))
+		return refuse("DiskUnknown", req.Rescan,
+			"no disk records exist for %s on the same node, which may have a database on %s too", osdNames(req.Unrecorded), describeDisk(*device))
 	}
 
 	// The OSDs of the set are rebuilt on their own data disks. An OSD whose data is on the device would have no disk left.
 	withDataOnDevice := otherOSDs(req.ID, req.Others, func(o wire.OSD) bool { return wire.SameDevice(o.Data, *device) })
 	if len(withDataOnDevice) > 0 {
-		return refuse("SharedDisk", "the metadata device %s holds the data of %s too: replace that OSD first, onto another disk",
+		return refuse("SharedDisk", advice.Do("replace that OSD first, onto another disk"), "the metadata device %s holds the data of %s too",
 			describeDisk(*device), osdNames(sortedIDs(withDataOnDevice)))
 	}
 
@@ -131,7 +131,7 @@ func sharedMetadataDevice(req Request) *plan.Refusal {
 	}
 	onOtherDevices := otherOSDs(req.ID, req.Others, func(o wire.OSD) bool { return inSameVGElsewhere(o.DB) || inSameVGElsewhere(o.WAL) })
 	if len(onOtherDevices) > 0 {
-		return refuse("MultipleDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d",
+		return refuse("MultipleDevices", nil, "the volume group %s spans several devices: the device of %s differs from that of osd.%d",
 			device.VG, osdNames(sortedIDs(onOtherDevices)), req.ID)
 	}
 
@@ -139,45 +139,37 @@ func sharedMetadataDevice(req Request) *plan.Refusal {
 	if refusal := requireLVM(append(slices.Clone(siblings), *req.Record), plan.OnMetadata); refusal != nil {
 		return refusal
 	}
-	return requireAllRequested(req, plan.OnMetadata, *device, siblings)
+	return requireAllRequested(req, *device, siblings)
 }
 
 // requireAllRequested requires a request on each of the other OSDs that would be lost with the device.
-func requireAllRequested(req Request, kind plan.SetKind, device wire.Part, siblings []wire.OSD) *plan.Refusal {
-	confirmationOf := spec.Confirmation
-	if kind == plan.OnMetadata {
-		confirmationOf = spec.MetadataConfirmation
-	}
-
-	// All missing annotations are listed at once. An OSD that cannot join is reported instead, because annotating it would
+func requireAllRequested(req Request, device wire.Part, siblings []wire.OSD) *cephv1.Problem {
+	// All missing requests are listed at once. An OSD that cannot join is reported instead, because a request would
 	// not help.
 	var missing []int
-	var annotations []string
 	for _, sibling := range siblings {
 		if why := req.JoinBlockers[sibling.ID]; why != "" {
-			return refuse("SharedDisk", "the disk %s holds osd.%d too, which cannot be replaced now: %s", describeDisk(device), sibling.ID, why)
+			return refuse("SharedDisk", nil, "the disk %s holds osd.%d too, which cannot be replaced now: %s", describeDisk(device), sibling.ID, why)
 		}
 		if !req.Requested[sibling.ID] {
 			missing = append(missing, sibling.ID)
-			annotations = append(annotations, fmt.Sprintf("%s %s=%s", spec.Name(sibling.ID), kind.Annotation(), confirmationOf(sibling.ID)))
 		}
 	}
 
 	if len(missing) == 0 {
 		return nil
 	}
-	return refuse("SharedDisk", "the disk %s holds %s too, which would be lost when it is pulled: "+
-		"request the replacement of all OSDs on it, each with its own annotation (%s); they are then replaced together",
-		describeDisk(device), osdNames(missing), strings.Join(annotations, "; "))
+	return refuse("SharedDisk", req.remedies().RequestAll(),
+		"the disk %s holds %s too, which would be lost when it is pulled", describeDisk(device), osdNames(missing))
 }
 
 // requireLVM refuses a set with an OSD that is not on recorded LVM volumes. Without LVM, OSDs that
 // share a device cannot be distinguished or recreated.
-func requireLVM(members []wire.OSD, kind plan.SetKind) *plan.Refusal {
+func requireLVM(members []wire.OSD, kind plan.SetKind) *cephv1.Problem {
 	for _, osd := range members {
 		onRecordedLV := osd.Mode == "lvm" && osd.Data.LV != "" && osd.Data.LVUUID != "" && osd.Data.Size != 0
 		if !onRecordedLV {
-			return refuse("NotOnLVM", "osd.%d is not on an LVM volume, or the volume is not recorded, so it cannot be rebuilt together with others", osd.ID)
+			return refuse("NotOnLVM", nil, "osd.%d is not on an LVM volume, or the volume is not recorded, so it cannot be rebuilt together with others", osd.ID)
 		}
 
 		if kind != plan.OnMetadata {
@@ -191,13 +183,13 @@ func requireLVM(members []wire.OSD, kind plan.SetKind) *plan.Refusal {
 }
 
 // requireMetadataOnLVM requires a database, and any WAL, on recorded LVM volumes of one device.
-func requireMetadataOnLVM(osd wire.OSD) *plan.Refusal {
+func requireMetadataOnLVM(osd wire.OSD) *cephv1.Problem {
 	if osd.DB == nil {
-		return refuse("NoDatabase", "osd.%d has only its WAL on the metadata device: remove that first (ceph-volume lvm migrate), or replace the OSD on its own",
-			osd.ID)
+		return refuse("NoDatabase", advice.Do("remove that first, with ceph-volume's subcommand lvm migrate, or replace the OSD on its own"),
+			"osd.%d has only its WAL on the metadata device", osd.ID)
 	}
 	if osd.WAL != nil && !wire.SameDevice(*osd.WAL, *osd.DB) {
-		return refuse("MultipleDevices", "osd.%d has its database and its WAL on different devices, of which only one could be replaced", osd.ID)
+		return refuse("MultipleDevices", nil, "osd.%d has its database and its WAL on different devices, of which only one could be replaced", osd.ID)
 	}
 
 	// The volumes are recreated on the new device with their old sizes, so the record must have those.
@@ -206,7 +198,7 @@ func requireMetadataOnLVM(osd wire.OSD) *plan.Refusal {
 		recorded = recorded && osd.WAL.LV != "" && osd.WAL.Size != 0
 	}
 	if !recorded {
-		return refuse("NotOnLVM", "the database of osd.%d is not on an LVM volume, or its size was not recorded, so it cannot be recreated", osd.ID)
+		return refuse("NotOnLVM", nil, "the database of osd.%d is not on an LVM volume, or its size was not recorded, so it cannot be recreated", osd.ID)
 	}
 	return nil
 }

@@ -14,7 +14,9 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	runner "github.com/castellan-storage/castellan/internal/kit/jobs"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -79,8 +81,8 @@ type Status struct {
 	// Problem is why it failed, and RetryAt when it is repeated; zero means never.
 	Problem string
 	RetryAt time.Time
-	// Obstacle is what keeps a Job that has not finished from starting or ending, or "".
-	Obstacle string
+	// Obstacle is what keeps a Job that has not finished from starting or ending, or nil.
+	Obstacle *cephv1.Problem
 	// Age is the time since it finished.
 	Age time.Duration
 
@@ -149,14 +151,15 @@ func evaluate(name string, job *batchv1.Job, pods []corev1.Pod, now time.Time, p
 	status := Status{State: planStates[run.State], stuck: run.Stuck}
 	obstructed := run.Stuck || run.Sidecar != ""
 	if status.State == plan.Running && obstructed {
-		status.Obstacle = plan.Truncate(run.Problem, 400)
+		status.Obstacle = run.Problem
 	}
 
 	if at, _, ended := kube.JobEnd(job); ended {
 		status.Age = now.Sub(at)
 	}
 	if status.State == plan.Failed || status.State == plan.Retry {
-		status.Problem = plan.Truncate(cmp.Or(run.Error, run.Problem, strings.TrimSpace(run.Failure+" (Job "+name+")")), 400)
+		diagnosis := ptr.Deref(run.Problem, cephv1.Problem{})
+		status.Problem = plan.Truncate(cmp.Or(run.Error, diagnosis.String(), strings.TrimSpace(run.Failure+" (Job "+name+")")), 400)
 		status.RetryAt = run.RetryAt
 	}
 

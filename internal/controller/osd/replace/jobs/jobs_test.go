@@ -99,7 +99,7 @@ func TestOtherSettings(t *testing.T) {
 		plan.Stale:     suspended,
 	} {
 		got := PrepareStatus(5, job, nil, "u5", failureIsFinal, testTime).WithOtherSettings()
-		if got.State != want || (got.Obstacle != "") != (job == suspended) {
+		if got.State != want || (got.Obstacle != nil) != (job == suspended) {
 			t.Errorf("status = %+v, want the state %v, and an obstacle only if it is suspended", got, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -96,7 +97,7 @@ func (s *facts) readRoomForPurge(ctx context.Context, snapshot *view.View) {
 		s.NoRoom = "cannot read the free capacity from Ceph: " + why
 		return
 	}
-	s.NoRoom, _ = model.FitsBelowNearfull([]int{s.ID})
+	s.NoRoom = messageOf(model.FitsBelowNearfull([]int{s.ID}))
 }
 
 // readIntactOSD queries Ceph about an accepted request whose OSD still has its old disk.
@@ -307,7 +308,7 @@ func (s *facts) askBudget(ctx context.Context, snapshot *view.View, request budg
 
 	s.claim = answer.Claim
 	if answer.Refusal != nil {
-		s.StopRefused = &plan.Refusal{Reason: answer.Refusal.Reason, Message: answer.Refusal.Message}
+		s.StopRefused = &answer.Refusal.Problem
 	}
 }
 
@@ -428,3 +429,6 @@ func (s *facts) readSetSafety(ctx context.Context, snapshot *view.View, ids []in
 		s.SafetyWhy = "it is not safe together with the others of its set"
 	}
 }
+
+// messageOf returns the message of a problem, or "" for nil.
+func messageOf(problem *cephv1.Problem) string { return ptr.Deref(problem, cephv1.Problem{}).Message }

@@ -5,10 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -33,7 +36,7 @@ func TestEvictedPodsAreDiagnosed(t *testing.T) {
 	s := cluster.observe(5)
 	s.readNode(cluster.view, deployment, &observed)
 
-	for field, got := range map[string]string{"spec.resources.osd": s.PodProblem, "spec.resources.prepareosd": s.ZapProblem} {
+	for field, got := range map[string]string{"spec.resources.osd": s.PodProblem.String(), "spec.resources.prepareosd": s.ZapProblem} {
 		if !strings.Contains(got, "Evicted") || !strings.Contains(got, field) {
 			t.Errorf("%q does not name the eviction and %s", got, field)
 		}
@@ -70,8 +73,9 @@ func TestPodThatNothingEndsHasARemedy(t *testing.T) {
 
 		s := cluster.observe(5)
 		s.readPods(cluster.view, cluster.view.Deployments[5])
-		if waits := len(s.Pods) > 0; waits != c.wantWait || (s.PodsHint == "") != (c.wantHint == "") || !strings.Contains(s.PodsHint, c.wantHint) {
-			t.Errorf("%s: waits = %t with the remedy %q, want %t and %q", name, waits, s.PodsHint, c.wantWait, c.wantHint)
+		hint := ptr.Deref(s.StuckPod, cephv1.Problem{}).Hint()
+		if waits := len(s.Pods) > 0; waits != c.wantWait || (hint == "") != (c.wantHint == "") || !strings.Contains(hint, c.wantHint) {
+			t.Errorf("%s: waits = %t with the remedy %q, want %t and %q", name, waits, hint, c.wantWait, c.wantHint)
 		}
 	}
 }

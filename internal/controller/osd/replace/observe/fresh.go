@@ -98,7 +98,7 @@ func (s *facts) readOperationInputs(cl *cephv1.CephCluster, snapshot *view.View,
 		req.Leaving = snapshot.Leaving(cl, s.ID)
 		req.WholeNode = spec.LeavesWithNode(snapshot.Deployments[s.ID])
 		s.Initial.Forecast = &cephv1.OSDRemovalForecast{}
-		*s.Initial.Forecast, req.Room, req.Hint = model.Shrink(s.ID, req.Leaving)
+		*s.Initial.Forecast, req.NoRoom = model.Shrink(s.ID, req.Leaving)
 	case spec.Migrate:
 		s.Initial.Encrypt = snapshot.NeedsEncryption(cl, record)
 		req.MigrationBlocker = snapshot.MigrationBlocker(record)
@@ -126,6 +126,8 @@ func (s *facts) validate(
 	}
 
 	req.ID = s.ID
+	req.Namespace = s.Namespace
+	req.Rescan = s.Rescan
 	req.Value = value
 	req.PVC = deployment.Labels[names.PVCLabel]
 	req.Copies = copies
@@ -152,12 +154,12 @@ func (s *facts) validate(
 
 	// The room for a removal has been computed by readOperationInputs.
 	if s.Operation != spec.Remove {
-		req.Room, req.Hint = model.Eventual().Fits(ids)
+		req.NoRoom = model.Eventual().Fits(ids)
 	}
 
 	// If the data has nowhere to go, a replacement may still go ahead in place, so the inputs for that decision are read. Only
 	// data that is definitely at risk refuses the request. If that is unknown, the planner waits later.
-	if s.Operation == spec.Replace && req.Room != "" {
+	if s.Operation == spec.Replace && req.NoRoom != nil {
 		s.readLiveness(ctx, cl, snapshot, ids, s.Initial.Node, s.Initial.PartToPull())
 		s.readKeys(ctx, snapshot, ids)
 		req.KeyInDoubt = s.KeyInDoubt
@@ -167,7 +169,7 @@ func (s *facts) validate(
 			req.ConsentHolder = ceph.OSDName(other)
 		}
 		if s.Liveness == plan.MayWork && !req.DeviceWorks {
-			req.Excuse = s.WhyNotDead
+			req.Excuse = &s.WhyNotDead
 		}
 		if answer, why := snapshot.DataElsewhere(ctx, ids); answer == plan.Unsafe {
 			req.Needed = why
@@ -179,8 +181,10 @@ func (s *facts) validate(
 	refusedUUID := deployment.Annotations[names.ReplaceRefusedUUIDAnnotation]
 	if s.Refusal == nil && refusedUUID != "" && refusedUUID != s.UUID {
 		// The OSD was purged manually after the refusal, and a new one inherited its Deployment.
-		s.Refusal = &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request was made for an earlier osd.%d (uuid %s): remove its annotation",
-			s.ID, refusedUUID)}
+		s.Refusal = &cephv1.Problem{
+			Reason: "RequestTooOld", Message: fmt.Sprintf("the request was made for an earlier osd.%d (uuid %s)", s.ID, refusedUUID),
+			Remedy: s.remedies().Cancel(),
+		}
 	}
 
 	// A request that has been refused for longer than refusalTTL is not accepted any more. There are four exceptions:
@@ -192,7 +196,7 @@ func (s *facts) validate(
 	awaitsSwap := s.Liveness == plan.Dead && s.Consent == spec.NoConsent && !namesDisk(snapshot, ids)
 	expires := !s.Operation.Automatic(deployment) && !req.WholeNode && s.Consent != spec.OneCopyFewer && !awaitsSwap
 	if s.Refusal == nil && expires {
-		s.Refusal = refuseIfTooOld(deployment.Annotations, snapshot.Now)
+		s.Refusal = s.refuseIfTooOld(deployment.Annotations, snapshot.Now)
 	}
 
 	if s.Consent == plan.PartialConsent {
@@ -215,12 +219,11 @@ func (s *facts) limitPartialConsent(cl *cephv1.CephCluster, annotations map[stri
 	}
 
 	// The text never changes, so the refusal is stored once, when the consent is first seen.
-	remedies := plan.Remedies{ID: s.ID, Set: s.Initial.Set, KeyInDoubt: s.KeyInDoubt}
-	s.Refusal = &plan.Refusal{Reason: "SharedDisk", Message: "all OSDs on the device need the same consent; " + remedies.OneCopyFewer()}
+	s.Refusal = &cephv1.Problem{Reason: "SharedDisk", Message: "all OSDs on the device need the same consent", Remedy: s.remedies().OneCopyFewer()}
 
 	since, err := time.Parse(time.RFC3339, annotations[names.ReplaceRefusedSinceAnnotation])
 	expired := err != nil || now.Sub(since).Abs() >= cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
-	if s.RefusedText == s.Refusal.Text() && expired {
+	if s.RefusedText == plan.RefusalText(s.Refusal) && expired {
 		s.Consent = spec.OneCopyFewer
 	}
 }
@@ -235,14 +238,21 @@ func namesDisk(snapshot *view.View, ids []int) bool {
 
 // refuseIfTooOld refuses a request that became valid after more than refusalTTL. By then the user would
 // not expect, for example, a new host to trigger a drain.
-func refuseIfTooOld(annotations map[string]string, now time.Time) *plan.Refusal {
+func (s *facts) refuseIfTooOld(annotations map[string]string, now time.Time) *cephv1.Problem {
 	since, err := time.Parse(time.RFC3339, annotations[names.ReplaceRefusedSinceAnnotation])
 	if err != nil || now.Sub(since) <= refusalTTL {
 		return nil
 	}
-	return &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request is now valid, but has been refused since %s and may be stale: "+
-		"remove its annotation, and set it again when %s is gone too",
-		since.UTC().Format(time.RFC3339), names.ReplaceRefusedAnnotation)}
+	return &cephv1.Problem{
+		Reason:  "RequestTooOld",
+		Message: "the request is now valid, but has been refused since " + since.UTC().Format(time.RFC3339) + " and may be stale",
+		Remedy:  s.remedies().Cancel().Then("if it is still wanted, make it again once the annotation %s is gone", names.ReplaceRefusedAnnotation),
+	}
+}
+
+// remedies returns the remedies of a request that is not accepted yet.
+func (s *facts) remedies() plan.Remedies {
+	return plan.Remedies{Namespace: s.Namespace, ID: s.ID, Operation: s.Operation, Set: s.Initial.Set, KeyInDoubt: s.KeyInDoubt}
 }
 
 // newSavedState builds the saved state from the OSD's current state.

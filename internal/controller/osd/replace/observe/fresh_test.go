@@ -103,7 +103,7 @@ func TestAForgottenRequest(t *testing.T) {
 		{name: "refused for an hour", annotations: since, after: time.Hour},
 		{name: "refused for two days", annotations: since, after: 48 * time.Hour, wantRefused: true},
 	} {
-		if refusal := refuseIfTooOld(c.annotations, testTime.Add(c.after)); (refusal != nil) != c.wantRefused {
+		if refusal := new(facts).refuseIfTooOld(c.annotations, testTime.Add(c.after)); (refusal != nil) != c.wantRefused {
 			t.Errorf("%s: the refusal is %+v, want one: %t", c.name, refusal, c.wantRefused)
 		}
 	}
@@ -113,7 +113,7 @@ func TestAForgottenRequest(t *testing.T) {
 // after osdMaintenanceTimeout.
 func TestPartialConsentEnds(t *testing.T) {
 	refusedAt := map[string]string{names.ReplaceRefusedSinceAnnotation: testTime.Format(time.RFC3339)}
-	partial := plan.State{ID: 5, CephAnswered: true, Requested: true, Consent: plan.PartialConsent, Refusal: &plan.Refusal{Reason: "Any"}}
+	partial := plan.State{ID: 5, CephAnswered: true, Requested: true, Consent: plan.PartialConsent, Refusal: &cephv1.Problem{Reason: "Any"}}
 
 	// stored provides the text of the refusal that a partial consent gets.
 	stored := facts{State: partial}
@@ -127,8 +127,8 @@ func TestPartialConsentEnds(t *testing.T) {
 	}{
 		{name: "new", want: plan.Refuse},
 		{name: "added to a request that was refused long ago", refusal: "InsufficientCapacity: full", after: time.Hour, want: plan.Refuse},
-		{name: "recent", refusal: stored.Refusal.Text(), after: time.Minute, want: plan.Wait},
-		{name: "expired", refusal: stored.Refusal.Text(), after: time.Hour, want: plan.DropConsent},
+		{name: "recent", refusal: plan.RefusalText(stored.Refusal), after: time.Minute, want: plan.Wait},
+		{name: "expired", refusal: plan.RefusalText(stored.Refusal), after: time.Hour, want: plan.DropConsent},
 		{name: "under do-not-reconcile", labeled: true, want: plan.DropConsent},
 	} {
 		s := facts{State: partial}

@@ -28,13 +28,13 @@ func (s *facts) readLiveness(ctx context.Context, cl *cephv1.CephCluster, snapsh
 		}
 		failure, err := snapshot.Failure(ctx, cl, id, node, disk)
 		if err != nil {
-			failure = view.Failure{Liveness: plan.Undecided, Why: err.Error()}
+			failure = view.Failure{Liveness: plan.Undecided, Why: cephv1.Problem{Message: err.Error()}}
 		}
 
 		if id == s.ID {
 			s.deadSince = failure.Since
 		} else {
-			failure.Why = "the device also holds " + ceph.OSDName(id) + ", and " + failure.Why
+			failure.Why.Message = "the device also holds " + ceph.OSDName(id) + ", and " + failure.Why.Message
 		}
 
 		// The device is dead only if all its OSDs are. The first OSD that is not dead gives the answer, unless a later one may work.
@@ -65,7 +65,7 @@ func (s *facts) readRoom(model capacity.Model) {
 	if s.Operation != spec.Replace {
 		return
 	}
-	s.NoRoom, _ = model.Eventual().Fits(s.Remaining())
+	s.NoRoom = messageOf(model.Eventual().Fits(s.Remaining()))
 
 	// A device that is down gains nothing by waiting for its turn, because its copies are missing already. So a reason to queue
 	// counts as a lack of room, which leads to a replacement in place.
@@ -90,7 +90,7 @@ func (s *facts) refuseUnusableConsent(cl *cephv1.CephCluster, snapshot *view.Vie
 
 	limit := cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
 	if since := s.Saved.Consented; since != nil && snapshot.Now.Sub(*since).Abs() >= limit {
-		s.Refusal = &plan.Refusal{Message: fmt.Sprintf("it lasts only for %v (spec.disruptionManagement.osdMaintenanceTimeout)", limit)}
+		s.Refusal = &cephv1.Problem{Message: fmt.Sprintf("it lasts only for %v (spec.disruptionManagement.osdMaintenanceTimeout)", limit)}
 		return
 	}
 
@@ -98,7 +98,7 @@ func (s *facts) refuseUnusableConsent(cl *cephv1.CephCluster, snapshot *view.Vie
 	// means that a sibling has lost its consent, and this OSD loses it too.
 	if s.Consent == plan.PartialConsent {
 		if s.Saved.InPlace && s.Replicas == 0 && s.Saved.Consented != nil {
-			s.Refusal = &plan.Refusal{Message: "another OSD on the device no longer has it"}
+			s.Refusal = &cephv1.Problem{Message: "another OSD on the device no longer has it"}
 		}
 		return
 	}
@@ -110,7 +110,7 @@ func (s *facts) refuseUnusableConsent(cl *cephv1.CephCluster, snapshot *view.Vie
 		return
 	}
 	if other, held := snapshot.ConsentHolder(s.Remaining()); held {
-		s.Refusal = &plan.Refusal{Message: fmt.Sprintf("it is for one disk at a time, and osd.%d comes first", other)}
+		s.Refusal = &cephv1.Problem{Message: fmt.Sprintf("it is for one disk at a time, and osd.%d comes first", other)}
 	}
 }
 
@@ -128,7 +128,7 @@ func (s *facts) askToStopWorkingOSD(ctx context.Context, snapshot *view.View) {
 	// shutdown prevents that with the flag noout, so the stop waits for the flag.
 	osd, _ := snapshot.OSDMap.Find(s.ID)
 	if s.In && !osd.Is("noout") {
-		s.StopRefused = &plan.Refusal{Reason: "SettingNoOut", Message: "the flag noout is being set on " + ceph.OSDName(s.ID)}
+		s.StopRefused = &cephv1.Problem{Reason: "SettingNoOut", Message: "the flag noout is being set on " + ceph.OSDName(s.ID)}
 		return
 	}
 

@@ -17,10 +17,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -62,7 +64,7 @@ type Observed struct {
 // Kubernetes errors are returned.
 func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, snapshot *view.View, id int, deployment *appsv1.Deployment) (Observed, error) {
 	gathered := facts{
-		ID: id, CephAnswered: snapshot.Unreachable == "", Unreachable: snapshot.Unreachable,
+		ID: id, Namespace: cl.Namespace, Rescan: scan.Rescan(cl), CephAnswered: snapshot.Unreachable == "", Unreachable: snapshot.Unreachable,
 		cluster:    &cl.Spec,
 		kmsFailing: osdkey.KMSFailing(cl),
 	}
@@ -277,7 +279,7 @@ func savedStateOf(deployment *appsv1.Deployment, id int) (*plan.SavedState, erro
 func (s *facts) readPods(snapshot *view.View, deployment *appsv1.Deployment) {
 	for _, pod := range snapshot.PodsOf(s.ID) {
 		s.Pods = append(s.Pods, pod.Name)
-		s.PodsHint = cmp.Or(s.PodsHint, remedyForStuckPod(&pod, snapshot, deployment))
+		s.StuckPod = cmp.Or(s.StuckPod, whyStuck(&pod, snapshot, deployment))
 	}
 
 	slices.Sort(s.Pods)
@@ -286,21 +288,27 @@ func (s *facts) readPods(snapshot *view.View, deployment *appsv1.Deployment) {
 // terminationOverdue is how long after the end of its grace period a pod counts as stuck.
 const terminationOverdue = time.Minute
 
-// remedyForStuckPod returns what the user must do for a pod to end once the OSD's Deployment is scaled down, or "" if the pod ends by itself.
-func remedyForStuckPod(pod *corev1.Pod, snapshot *view.View, deployment *appsv1.Deployment) string {
+// whyStuck returns why a pod does not end once the OSD's Deployment is scaled down, or nil if it ends by itself.
+func whyStuck(pod *corev1.Pod, snapshot *view.View, deployment *appsv1.Deployment) *cephv1.Problem {
+	node := pod.Spec.NodeName
 	switch {
 	case pod.DeletionTimestamp == nil && kube.BelongsTo(pod, deployment):
-		return ""
+		return nil
 	case pod.DeletionTimestamp == nil:
-		return fmt.Sprintf("pod %s has the OSD's label but does not belong to Deployment %s: delete that pod and whatever created it", pod.Name, deployment.Name)
-	case pod.Spec.NodeName != "" && !nodeReady(snapshot, pod.Spec.NodeName):
-		return fmt.Sprintf("node %s is unreachable, so the pod may still be running: "+
-			"switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back; "+
-			"if it is gone for good, run kubectl castellan node remove %[1]s", pod.Spec.NodeName)
+		return &cephv1.Problem{
+			Message: fmt.Sprintf("pod %s has the OSD's label but does not belong to Deployment %s", pod.Name, deployment.Name),
+			Remedy:  advice.Do("delete that pod and whatever created it"),
+		}
+	case node != "" && !nodeReady(snapshot, node):
+		return &cephv1.Problem{
+			Message: "node " + node + " is unreachable, so the pod may still be running",
+			Remedy: advice.Do("switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back").
+				Then("if it is gone for good, remove it").Plugin(pod.Namespace, "node remove %s", node),
+		}
 	case snapshot.Now.Sub(pod.DeletionTimestamp.Time) > terminationOverdue:
-		return fmt.Sprintf("pod %s on node %s should have terminated; %s", pod.Name, pod.Spec.NodeName, spec.StalledRemedy)
+		return &cephv1.Problem{Message: fmt.Sprintf("pod %s on node %s should have terminated", pod.Name, node), Remedy: spec.StalledRemedy}
 	}
-	return ""
+	return nil
 }
 
 func nodeReady(snapshot *view.View, name string) bool {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -28,14 +29,14 @@ func (s State) planAbandon(phase cephv1.OSDReplacementPhase) Action {
 	// purge of an id that is out moves data too, because it lowers the weight of the host.
 	case s.Exists && s.NoRoom != "":
 		return s.block(phase, spec.InsufficientCapacity, "the destroyed OSD is not purged: "+s.NoRoom,
-			"add OSDs or delete data; or remove the annotation "+names.ReplaceAbandonAnnotation+" and give the OSD a new disk")
+			advice.Do("add OSDs or delete data").Then("or keep the OSD, and give it a new disk").
+				Kubectl(s.Namespace, "annotate deployment %s %s-", spec.Name(s.ID), names.ReplaceAbandonAnnotation))
 
 	// While PGs are not clean, safe-to-destroy fails for every OSD that is down, even a destroyed one. NoData shows that
 	// this is Ceph's only objection.
 	case s.Exists && s.Safety != Safe && !s.NoData:
 		action := s.wait(phase, "NotSafeToDestroy", "Ceph refuses to purge the destroyed OSD: "+s.safetyReason()).poll(PollData)
-		action.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, "+
-			"and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
+		action.Remedy = s.checkEmptyOSD()
 		return action
 	case s.Exists && s.Safety != Safe:
 		return s.do(Purge, phase, "purging the OSD; Ceph cannot confirm that it is safe ("+s.safetyReason()+"), but it is destroyed, so no data can be lost")
@@ -61,13 +62,12 @@ func (s State) planZapJob(phase cephv1.OSDReplacementPhase) Action {
 	case NoJob:
 		if s.NodeProblem != "" {
 			return s.block(phase, "NodeUnavailable", fmt.Sprintf("osd.%d is purged, but its leftover volumes cannot be wiped: %s",
-				s.ID, s.NodeProblem), "bring the node back")
+				s.ID, s.NodeProblem), bringNodeBack)
 		}
 		return s.do(StartZapJob, phase, "wiping the volumes that the OSD had on a shared device")
 	case Failed:
 		failed := fmt.Sprintf("osd.%d is purged, but its leftover volumes on node %s could not be wiped: %s", s.ID, s.Saved.Node, s.ZapProblem)
-		return s.block(phase, "ZapFailed", failed,
-			fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", atTime(s.ZapRetryAt), spec.ZapName(s.ID))).poll(PollNode)
+		return s.block(phase, "ZapFailed", failed+retriedAt(s.ZapRetryAt), s.repeatJob(spec.ZapName(s.ID))).poll(PollNode)
 	case Retry:
 		return s.do(DeleteZapJob, phase, "deleting the Job that could not wipe the volumes")
 	case Stale:

@@ -2,6 +2,7 @@ package plan
 
 import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -34,7 +35,8 @@ func (s State) planRequest() Action {
 	case s.DoNotReconcile:
 		return s.block(refusalPhase, DoNotReconcileReason,
 			"the Deployment has the label "+names.DoNotReconcileLabel+", so the operator does not modify this OSD",
-			"remove the label to "+s.Operation.Verb()+" the OSD")
+			advice.Do("remove the label to %s the OSD", s.Operation.Verb()).
+				Kubectl(s.Namespace, "label deployment %s %s-", spec.Name(s.ID), names.DoNotReconcileLabel))
 
 	// A nil Refusal means that the request is valid only if all the checks could be made.
 	case !s.CephAnswered:
@@ -43,10 +45,10 @@ func (s State) planRequest() Action {
 		return s.wait(cephv1.OSDReplacementAccepted, "NotChecked", "the request cannot be checked: "+s.Unchecked)
 
 	// A refusal is written only when its text changes, so that a refused request causes no further writes or events.
-	case s.Refusal != nil && s.Refusal.Text() != s.RefusedText:
-		return Action{Kind: Refuse, Phase: refusalPhase, Reason: s.Refusal.Reason, Message: s.Refusal.Message, Blocked: true}
+	case s.Refusal != nil && RefusalText(s.Refusal) != s.RefusedText:
+		return Action{Kind: Refuse, Phase: refusalPhase, Reason: s.Refusal.Reason, Severity: cephv1.Blocked, Message: s.Refusal.Message, Remedy: s.Refusal.Remedy}
 	case s.Refusal != nil:
-		return s.block(refusalPhase, s.Refusal.Reason, s.Refusal.Message, "")
+		return s.block(refusalPhase, s.Refusal.Reason, s.Refusal.Message, s.Refusal.Remedy)
 	case s.InitialProblem != "":
 		return s.wait(cephv1.OSDReplacementAccepted, "DiskUnknown", s.InitialProblem).poll(PollNode)
 	}
@@ -64,7 +66,7 @@ func (s State) whyNotAccepted() string {
 	case s.Unchecked != "":
 		return "the request cannot be checked: " + s.Unchecked
 	case s.Refusal != nil:
-		return s.Refusal.Text()
+		return RefusalText(s.Refusal)
 	}
 	return s.InitialProblem
 }

@@ -1,12 +1,11 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -34,37 +33,37 @@ func Truncate(text string, bytes int) string {
 // cause may be elsewhere.
 func (s State) awaitRetry(phase cephv1.OSDReplacementPhase, attempt *Attempt) Action {
 	problem := attempt.Failed
-	hint := s.retryHint()
+	remedy := s.repeatJob(spec.MakeName(s.ID))
 
 	if s.FailureIsFinal {
 		problem = s.FailureText() // the report may have arrived after the failure was saved
 	}
 
-	// The hint gets the alternative to a retry on this disk.
+	// The remedy gets the alternative to a retry on this disk.
 	switch {
 	case s.Operation == spec.Migrate:
-		hint += "; to give up the OSD, set " + names.ReplaceAbandonAnnotation + "=" + spec.AbandonConfirmation(s.ID)
+		remedy = remedy.And(s.abandon("or give up the OSD"))
 	case s.SameDisk:
-		hint += "; " + s.swapHint()
+		remedy = remedy.And(s.swapInstead())
 	case s.RetryAt.IsZero() && (attempt.Serial == "" || attempt.Serial == s.Saved.PartToPull().Serial):
 		// Without a serial number of its own, the next disk may look like this one, and then starts no attempt by itself.
-		hint += "; delete it too after you put another blank disk in its place"
+		remedy = remedy.Then("delete that Job also after you put another blank disk in its place")
 	case s.RetryAt.IsZero():
-		hint += "; another blank disk in its place would be used automatically"
+		remedy = remedy.Then("another blank disk in its place would be used automatically")
 	}
 
 	problem += "; " + s.leftoverText()
 	if s.DiskQuestion != "" {
 		problem += "; no other disk is used: " + s.DiskQuestion
-		hint = cmp.Or(s.wipeHint(), hint)
+		remedy = s.wipeOr(remedy)
 	}
 
-	return s.block(phase, "PrepareFailed", problem, hint).poll(PollNode)
+	return s.block(phase, "PrepareFailed", problem+retriedAt(s.RetryAt), remedy).poll(PollNode)
 }
 
-// swapHint says how to turn a rebuild on the OSD's own disk into a swap.
-func (s State) swapHint() string {
-	return fmt.Sprintf("if the disk has failed, run kubectl castellan osd replace %d to swap it", s.ID)
+// swapInstead says how to turn a rebuild on the OSD's own disk into a swap.
+func (s State) swapInstead() advice.Remedy {
+	return advice.Do("if the disk has failed, swap it").Plugin(s.Namespace, "osd replace %d", s.ID)
 }
 
 // retryDue reports whether a failed attempt is to be followed by another one. Besides a scheduled retry, the user can
@@ -74,14 +73,6 @@ func (s State) retryDue(attempt *Attempt) bool {
 	diskChanged := s.PrepareJob == Failed && s.DiskQuestion == "" && s.differentDisk(attempt)
 	swapRequested := s.PrepareJob == Failed && !s.SameDisk && !s.ReadyForSwap && attempt.Device == s.Saved.OwnDisk()
 	return s.PrepareJob == Retry || jobDeleted || diskChanged || swapRequested
-}
-
-// retryHint says what starts the next prepare Job.
-func (s State) retryHint() string {
-	if s.RetryAt.IsZero() {
-		return "correct the cause, then delete Job " + spec.MakeName(s.ID) + " to try again"
-	}
-	return "it is retried" + atTime(s.RetryAt)
 }
 
 // differentDisk reports whether a disk is matched that the attempt did not use. The attempt may be nil.

@@ -74,5 +74,5 @@ func (s State) dropConsent(phase cephv1.OSDReplacementPhase, why string) Action 
 func (s State) awaitConsent() Action {
 	why := cmp.Or(s.NoRoom, "another OSD on it is destroyed already")
 	return s.block(cephv1.OSDReplacementAccepted, spec.InsufficientCapacity, "the device may work, and is not drained: "+why,
-		"to keep it, "+s.cancelHint()+"; to replace it anyway, "+s.remedies().OneCopyFewer())
+		s.remedies().Cancel().Otherwise(s.remedies().OneCopyFewer()))
 }

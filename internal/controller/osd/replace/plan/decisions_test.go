@@ -95,11 +95,11 @@ func TestDecisions(t *testing.T) {
 			summary := string(action.Kind)
 			if action.Kind == plan.Wait {
 				summary = "wait " + action.Reason
-				if action.Blocked {
+				if action.NeedsPerson() {
 					summary = "blocked " + action.Reason
 				}
 			}
-			return fmt.Sprintf("%s | %s: %s", summary, action.Phase, action.Text())
+			return fmt.Sprintf("%s | %s: %s", summary, action.Phase, action.String())
 		},
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -33,8 +34,8 @@ func (s State) planStoppedOSD(phase cephv1.OSDReplacementPhase) Action {
 	// Ceph is asked again although the drain has ended, because the cluster may have changed since the OSD stopped.
 	case s.Safety != Safe:
 		action := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.safetyReason()).poll(PollData)
-		action.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the " +
-			s.Operation.Noun() + " continues when safe-to-destroy succeeds; cancelling starts the OSD again"
+		action.Remedy = advice.Do("look for a PG elsewhere that is not active+clean").Plugin(s.Namespace, "ceph pg dump_stuck").
+			Then("cancelling starts the OSD again")
 		return action
 
 	// Once the OSD is destroyed, Ceph can no longer tell whether it was drained. That fact is saved now, because it later
@@ -114,7 +115,7 @@ func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 				step = "the OSD's disks must be checked"
 			}
 			return s.block(phase, "NodeUnavailable", step+" on its node before it is destroyed: "+
-				s.NodeProblem, "bring the node back, or "+s.cancelHint())
+				s.NodeProblem, bringNodeBack.Otherwise(s.remedies().Cancel()))
 		}
 		if s.NeedsLostDevice() {
 			return s.do(StartCloseJob, phase, "verifying on the node that the device is lost")
@@ -149,29 +150,31 @@ func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 // awaitCloseRetry returns the wait after the close Job has failed. The reason and the remedy depend on the task that the Job
 // was started for.
 func (s State) awaitCloseRetry(phase cephv1.OSDReplacementPhase) Action {
-	retry := fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", atTime(s.CloseRetryAt), spec.CloseName(s.ID))
+	problem := s.CloseProblem + retriedAt(s.CloseRetryAt)
+	retry := s.repeatJob(spec.CloseName(s.ID))
 
 	switch {
 	case s.NeedsLostDevice():
-		hint := retry + "; " + s.cancelHint() + ", which starts the OSDs again"
+		remedy := retry.Otherwise(s.remedies().Cancel())
 		if old := s.Saved.PartToPull(); old.Serial == "" && old.WWN == "" {
-			hint = "the old disk has no serial number, so any blank disk of its size may be it: use one of another size; " + hint
+			remedy = advice.Do("the old disk has no serial number, so any blank disk of its size may be it: use one of another size").And(remedy)
 		}
 		return s.block(phase, "DeviceNotLost",
-			fmt.Sprintf("the OSD is not destroyed: node %s has not confirmed that its device is lost: %s", s.Saved.Node, s.CloseProblem), hint)
+			fmt.Sprintf("the OSD is not destroyed: node %s has not confirmed that its device is lost: %s", s.Saved.Node, problem), remedy)
 
 	case s.ChecksNewDisk():
-		hint := "correct that, or use another disk; " + retry
+		alternative := advice.Do("or use another disk")
 		if s.SameDisk {
-			hint = "correct that; " + retry + "; " + s.swapHint()
+			alternative = s.swapInstead()
 		}
 		if s.Operation == spec.Migrate {
-			hint = "correct that, or " + s.cancelHint() + "; " + retry
+			alternative = advice.Do("or give up the migration").And(s.remedies().Cancel())
 		}
 		return s.block(phase, "DiskCheckFailed",
-			fmt.Sprintf("the OSD is not destroyed, because it could not be recreated on %s: %s", attemptedDisk(s.Saved.Attempt), s.CloseProblem), hint)
+			fmt.Sprintf("the OSD is not destroyed, because it could not be recreated on %s: %s", attemptedDisk(s.Saved.Attempt), problem),
+			retry.And(alternative))
 	}
 
-	return s.block(phase, "CloseFailed", fmt.Sprintf("the dm-crypt mappings of the OSD could not be closed on node %s: %s", s.Saved.Node, s.CloseProblem),
-		retry+"; something else on the node may hold the volume open: dmsetup ls --tree")
+	return s.block(phase, "CloseFailed", fmt.Sprintf("the dm-crypt mappings of the OSD could not be closed on node %s: %s", s.Saved.Node, problem),
+		advice.Do("on that node, find what holds the volume open").Command("dmsetup ls --tree").And(retry))
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -128,11 +129,16 @@ func (s State) awaitRoom() Action {
 		message = "the OSD has been marked out manually, after its drain was ended because " + s.Saved.Drain.NoRoom
 	}
 
-	hint := "add OSDs; or delete data, then " + s.cancelHint() + ", and make the request again"
+	remedy := advice.Do("add OSDs").Then("or delete data, cancel, and make the request again")
+	return s.block(cephv1.OSDReplacementAccepted, spec.InsufficientCapacity, message, s.orSkipDrain(remedy))
+}
+
+// orSkipDrain adds the ways out of a drain that cannot finish to a remedy.
+func (s State) orSkipDrain(remedy advice.Remedy) advice.Remedy {
 	if s.Operation == spec.Replace {
-		hint += "; or " + s.remedies().OneCopyFewer()
+		remedy = remedy.Otherwise(s.remedies().OneCopyFewer())
 	}
-	return s.block(cephv1.OSDReplacementAccepted, spec.InsufficientCapacity, message, hint)
+	return remedy.Otherwise(s.remedies().Cancel())
 }
 
 // planDrain waits until the OSD and its siblings hold no data that Ceph needs, and then stops the OSD. The wait has no
@@ -153,11 +159,8 @@ func (s State) planDrain(phase cephv1.OSDReplacementPhase) Action {
 		draining := s.siblingNames(Sibling.draining)
 		return s.wait(phase, "SiblingsDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", draining)).poll(PollData)
 	case s.DrainStalled:
-		hint := "add OSDs, delete data, or lower the size of the pools; or " + s.cancelHint()
-		if s.Operation == spec.Replace {
-			hint += "; or " + s.remedies().OneCopyFewer()
-		}
-		return s.block(phase, "DrainStalled", "the drain has stalled with PGs still mapped to the OSD: no other OSD can take them", hint).poll(PollData)
+		remedy := s.orSkipDrain(advice.Do("add OSDs, delete data, or lower the size of the pools"))
+		return s.block(phase, "DrainStalled", "the drain has stalled with PGs still mapped to the OSD: no other OSD can take them", remedy).poll(PollData)
 	case s.Safety == Unknown:
 		return s.wait(phase, "SafetyUnknown", "Ceph cannot determine yet whether the OSD is safe to destroy: "+s.safetyReason())
 	}

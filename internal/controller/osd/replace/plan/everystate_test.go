@@ -3,6 +3,7 @@ package plan_test
 import (
 	"testing"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
@@ -137,7 +138,7 @@ func TestEveryState(t *testing.T) {
 				oneOf([]string{"", "no JSON"}, func(s *plan.State, v string) { s.SavedProblem = v }),
 				anyRequested, anyInProgress, anyReadyForSwap, anyDoNotReconcile, anyCephAnswered, savedStates(drainStarted, handedOver),
 				idIs(idAbsent, idDestroyed, idOfOldOSD, idOfNewOSD), anyIn, anyUp,
-				oneOf([]*plan.Refusal{nil, {Reason: "InsufficientCapacity", Message: "m"}}, func(s *plan.State, v *plan.Refusal) { s.Refusal = v }),
+				oneOf([]*cephv1.Problem{nil, {Reason: "InsufficientCapacity", Message: "m"}}, func(s *plan.State, v *cephv1.Problem) { s.Refusal = v }),
 				oneOf([]string{"", "InsufficientCapacity: m", "Other: x"}, func(s *plan.State, v string) { s.RefusedText = v }),
 				oneOf([]string{"", "no df"}, func(s *plan.State, v string) { s.Unchecked = v }),
 				oneOf([]string{"", "no record"}, func(s *plan.State, v string) { s.InitialProblem = v }),

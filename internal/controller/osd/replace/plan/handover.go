@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -60,13 +60,13 @@ func (s State) planRecreatedOSD() Action {
 	// replacement did not claim may belong to an OSD that another node is creating.
 	case ranIncomplete && s.Abandon != ConfirmedAbandon:
 		return s.block(phase, "NotVerified", fmt.Sprintf("osd.%d (uuid %s) is not started: %s", s.ID, s.UUID, attempt.Failed),
-			fmt.Sprintf("it has already run, so it is not destroyed automatically: "+
-				"once all PGs are active without it, run ceph osd destroy %d --force to have it recreated on a matched or named disk", s.ID)).poll(PollNode)
+			s.destroyByHand("it has already run, so it is not destroyed automatically: "+
+				"once all PGs are active without it, have it recreated on a matched or named disk")).poll(PollNode)
 	case neverStarted && s.ForeignUUID:
 		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone",
 			s.ID, s.UUID),
-			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation "+
-				names.RescanAnnotation+" of the CephCluster); if no such OSD exists, run ceph osd destroy %d --force to continue the replacement", s.ID))
+			s.Rescan.Then("an OSD with that uuid on a disk of another node then gets the id").
+				And(s.destroyByHand("if no such OSD exists, continue the replacement")))
 
 	// To reclaim the id means to destroy the OSD that a failed attempt has left. That is done only for another attempt or for
 	// a purge, because each destroy changes the OSD map.
@@ -80,7 +80,7 @@ func (s State) planRecreatedOSD() Action {
 
 	return s.block(phase, "NewDiskNotFound", fmt.Sprintf("Ceph has the new uuid %s for osd.%d, and node %s has not reported a disk that carries it",
 		s.UUID, s.ID, s.Saved.Node),
-		"its disks are scanned again when they change, or when the annotation "+names.RescanAnnotation+" of the CephCluster gets another value").poll(PollNode)
+		s.Rescan).poll(PollNode)
 }
 
 // planHandover plans for a new OSD that the node has verified. OSDs that share a disk start together.
@@ -112,21 +112,20 @@ func (s State) planVerifyJob(phase cephv1.OSDReplacementPhase) Action {
 	case attempt == nil:
 		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d (uuid %s) is on a disk of node %s that this replacement has not prepared",
 			s.ID, s.UUID, s.Saved.Node),
-			fmt.Sprintf("to run it, delete Deployment %s, which ends the replacement; to discard it, "+
-				"wait until all PGs are active without it, and run ceph osd destroy %d --force", spec.Name(s.ID), s.ID))
+			advice.Do("to run it, end the replacement").Kubectl(s.Namespace, "delete deployment %s", spec.Name(s.ID)).
+				And(s.destroyByHand("or discard it, once all PGs are active without it")))
 	case s.Abandon == ConfirmedAbandon && s.New && !s.Up && !s.ForeignUUID:
 		return s.planReclaim(phase, "to abandon it")
 
 	// The verification uses the name of the prepare Job, so an earlier Job has to be gone before it can start.
 	case s.PrepareJob == Failed:
-		return s.block(phase, "NotVerified", found+": "+s.prepareProblemText(), s.retryHint()).poll(PollNode)
+		return s.block(phase, "NotVerified", found+": "+s.prepareProblemText()+retriedAt(s.RetryAt), s.repeatJob(spec.MakeName(s.ID))).poll(PollNode)
 	case s.PrepareJob == Succeeded:
 		return s.wait(phase, "Verifying", found+": waiting for its report").poll(PollNode)
 	case s.PrepareJob != NoJob:
 		return s.do(DeletePrepareJob, phase, "deleting the Job that did not verify the OSD")
 	case s.NodeProblem != "":
-		return s.block(phase, "NotVerified", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; "+
-			"or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))).poll(PollNode)
+		return s.block(phase, "NotVerified", found+": "+s.NodeProblem, s.awaitOrAbandonNode()).poll(PollNode)
 	}
 
 	return s.do(StartVerifyJob, phase, "verifying the discovered OSD on its node")
@@ -149,8 +148,7 @@ func (s State) planReclaim(phase cephv1.OSDReplacementPhase, purpose string) Act
 	}
 
 	action := s.wait(phase, "NotSafeToDestroy", fmt.Sprintf("%s; Ceph refuses to destroy it again: %s", s.leftoverText(), s.safetyReason())).poll(PollData)
-	action.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, "+
-		"and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
+	action.Remedy = s.checkEmptyOSD()
 	return action
 }
 

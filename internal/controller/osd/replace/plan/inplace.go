@@ -1,10 +1,10 @@
 package plan
 
 import (
-	"cmp"
 	"slices"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -201,9 +201,9 @@ func (s State) newDiskIsThere() string {
 
 // awaitDeath waits until it is known whether an OSD that is down is dead.
 func (s State) awaitDeath(phase cephv1.OSDReplacementPhase) Action {
-	message := "the OSD is down, but is not known to be dead: " + s.WhyNotDead
+	message := "the OSD is down, but is not known to be dead: " + s.WhyNotDead.Message
 	if s.Liveness == NodeAway {
-		return s.block(phase, "OSDMayReturn", message, "return the node to service")
+		return s.block(phase, "OSDMayReturn", message, advice.Do("return the node to service"))
 	}
 	return s.wait(phase, "OSDMayReturn", message).poll(PollNode)
 }
@@ -215,7 +215,8 @@ func (s State) awaitData(phase cephv1.OSDReplacementPhase) Action {
 	}
 
 	action := s.wait(phase, "PGStatsOutdated", "it is not known yet whether Ceph has all data without the OSD: "+s.DataWhy).poll(PollData)
-	action.Hint = "if this lasts, restart the active mgr with `ceph mgr fail`, and see `ceph pg dump_stuck`"
+	action.Remedy = advice.Do("restart the active mgr").Plugin(s.Namespace, "ceph mgr fail").
+		Then("look for stuck PGs").Plugin(s.Namespace, "ceph pg dump_stuck")
 	return action
 }
 
@@ -223,8 +224,7 @@ func (s State) awaitData(phase cephv1.OSDReplacementPhase) Action {
 func (s State) awaitNewDisk(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	switch {
 	case s.NodeProblem != "":
-		return s.block(phase, "NodeUnavailable", "the OSD cannot be recreated: "+s.NodeProblem,
-			"bring the node back, or "+s.cancelHint()), true
+		return s.block(phase, "NodeUnavailable", "the OSD cannot be recreated: "+s.NodeProblem, bringNodeBack.Otherwise(s.remedies().Cancel())), true
 
 	case s.SameDisk:
 		return Action{}, false
@@ -238,9 +238,7 @@ func (s State) awaitNewDisk(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	// The last scan may be outdated. It does not justify a destroy, because the new disk may have been pulled again. Nor does
 	// it justify offering a dead disk for the swap, because that disk may be back. With consent, the offer needs no scan.
 	case s.ScanPending && (s.ReadyForSwap || s.Consent != spec.OneCopyFewer):
-		action := s.awaitJob(phase, "Scanning", "node "+s.Saved.Node+" is being scanned for the new disk")
-		action.Hint = cmp.Or(action.Hint, "if the node is cordoned, uncordon it after the swap; otherwise see status.components.provisioning if this lasts")
-		return action, true
+		return s.awaitJob(phase, "Scanning", "node "+s.Saved.Node+" is being scanned for the new disk"), true
 	case !s.ReadyForSwap:
 		return s.do(OfferSwap, cephv1.OSDReplacementReadyForSwap, "the disk may be pulled: "+s.Saved.DescribeDisk()), true
 	}

@@ -3,6 +3,7 @@ package plan_test
 import (
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -142,7 +143,7 @@ func messages() []messageCase {
 				ID:           5,
 				Requested:    true,
 				CephAnswered: true,
-				Refusal:      &plan.Refusal{Reason: "InsufficientCapacity", Message: "osd.5 can never become safe to destroy: ..."},
+				Refusal:      &cephv1.Problem{Reason: "InsufficientCapacity", Message: "osd.5 can never become safe to destroy: ..."},
 				RefusedText:  "InsufficientCapacity: osd.5 can never become safe to destroy: ...",
 			},
 		},
@@ -191,7 +192,7 @@ func messages() []messageCase {
 			name: "the pod stays",
 			state: stopped(func(s *plan.State) {
 				s.Pods = []string{"rook-ceph-osd-5-x"}
-				s.PodsHint = podsHint
+				s.StuckPod = &cephv1.Problem{Message: podsHint}
 			}),
 		},
 		{name: "the pod ends", state: stopped(func(s *plan.State) { s.Pods = []string{"rook-ceph-osd-5-x"} })},
@@ -619,7 +620,7 @@ func messages() []messageCase {
 			name: "a disk on a cordoned node",
 			state: deadInPlace(func(s *plan.State) {
 				s.Liveness = plan.NodeAway
-				s.WhyNotDead = "node n1 is not ready, is cordoned or is in maintenance"
+				s.WhyNotDead.Message = "node n1 is not ready, is cordoned or is in maintenance"
 			}),
 		},
 		{
@@ -648,7 +649,7 @@ func messages() []messageCase {
 			name: "a disk that may not be dead",
 			state: deadInPlace(func(s *plan.State) {
 				s.Liveness = plan.Undecided
-				s.WhyNotDead = "it counts as dead if it is still down at 12:05:00 UTC"
+				s.WhyNotDead.Message = "it counts as dead if it is still down at 12:05:00 UTC"
 			}),
 		},
 		{

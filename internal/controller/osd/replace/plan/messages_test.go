@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 )
 
@@ -26,10 +27,10 @@ func TestMessages(t *testing.T) {
 			continue
 		}
 		blocked := ""
-		if action.Blocked {
+		if action.NeedsPerson() {
 			blocked = ", blocked"
 		}
-		fmt.Fprintf(&got, "# %s\n%s (%s%s)\n%s\n\n", message.name, action.Reason, action.Phase, blocked, action.Text())
+		fmt.Fprintf(&got, "# %s\n%s (%s%s)\n%s\n\n", message.name, action.Reason, action.Phase, blocked, action.String())
 	}
 
 	file := filepath.Join("testdata", "messages.golden")
@@ -54,8 +55,8 @@ func TestMessages(t *testing.T) {
 func TestStartingNamesPodProblem(t *testing.T) {
 	all := messages()
 	s := all[slices.IndexFunc(all, func(m messageCase) bool { return m.name == "starting" })].state
-	s.PodProblem = "pod p ran out of memory"
-	if got := plan.Next(s).Message; !strings.HasSuffix(got, "is not up yet: "+s.PodProblem) {
+	s.PodProblem = &cephv1.Problem{Message: "pod p ran out of memory"}
+	if got := plan.Next(s).Message; !strings.HasSuffix(got, "is not up yet: "+s.PodProblem.Message) {
 		t.Errorf("message = %q, want it to end with the problem of the pod", got)
 	}
 }

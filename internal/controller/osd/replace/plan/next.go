@@ -3,9 +3,9 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -85,21 +85,10 @@ const (
 type Action struct {
 	Kind  Kind
 	Phase cephv1.OSDReplacementPhase
-	// Reason is CamelCase and from a small set, for waits and refusals.
-	Reason string
-	// Message describes the step, or what the replacement is waiting for.
-	Message string
-	// Hint is the remedy suggested to the user.
-	Hint string
-	// Blocked is true if progress requires user action.
-	Blocked bool
+	// Problem describes the step, or what the replacement is waiting for. Its reason is from a small set.
+	cephv1.Problem
 	// Poll selects how soon a wait is evaluated again.
 	Poll Poll
-}
-
-// Text returns the message followed by the hint.
-func (a Action) Text() string {
-	return cephv1.WithHint(a.Message, a.Hint)
 }
 
 // Next returns the next step of a replacement. It depends only on state.
@@ -133,7 +122,8 @@ func (s State) next() Action {
 	// answer.
 	case s.SavedProblem != "":
 		return s.block(s.inferredPhase(), "SavedStateUnreadable", fmt.Sprintf("cannot continue replacing osd.%d: %s", s.ID, s.SavedProblem),
-			fmt.Sprintf("restore the annotation %s of %s; if its value is lost, remove it to see how to continue", names.ReplacementStateAnnotation, spec.Name(s.ID)))
+			advice.Do("restore the annotation %s of %s; if its value is lost, remove it to see how to continue",
+				names.ReplacementStateAnnotation, spec.Name(s.ID)))
 	case !s.CephAnswered && s.hasUntimedConsent():
 		// The time limit of a consent starts even while Ceph is unreachable. Otherwise the OSD would be stopped when Ceph
 		// answers again, however much later that is.
@@ -171,28 +161,30 @@ func (s State) planMissingState() Action {
 	}
 
 	// The operator no longer knows what to restore or which disk to expect, so the user has to finish by hand.
-	remedy := fmt.Sprintf("run ceph osd purge %d --yes-i-really-mean-it and delete the Deployment, so that a new disk becomes a new OSD", s.ID)
+	byHand := advice.Do("purge the OSD").Plugin(s.Namespace, "ceph osd purge %d --yes-i-really-mean-it", s.ID).
+		Then("delete the Deployment, so that a new disk becomes a new OSD").Kubectl(s.Namespace, "delete deployment %s", spec.Name(s.ID))
 	if intact {
-		remedy = fmt.Sprintf("remove any annotation %s, remove its label %s, scale it to 1 and run ceph osd in %d",
-			strings.Join(annotationsToReset(s.Operation), " or "), names.DoNotReconcileLabel, s.ID)
+		byHand = advice.Do("remove any annotation %s, remove its label %s and scale it to 1",
+			advice.List(annotationsToReset(s.Operation), " or "), names.DoNotReconcileLabel).
+			Then("mark it in").Plugin(s.Namespace, "ceph osd in %d", s.ID)
 	}
 	if intact && s.Operation == spec.Remove {
-		remedy += ", and restore its CRUSH weight if it is 0"
+		byHand = byHand.Then("restore its CRUSH weight if it is 0")
 	}
 
 	return s.block(phase, "SavedStateMissing",
 		fmt.Sprintf("cannot continue: Deployment %s has lost the annotation %s", spec.Name(s.ID), names.ReplacementStateAnnotation),
-		"restore it; or "+remedy)
+		advice.Do("restore it").Otherwise(byHand))
 }
 
 // annotationsToReset returns the annotations that request an operation or show its progress. A wildcard for our own prefix
 // would also cover the record of the OSD's disks, which must stay.
-func annotationsToReset(operation spec.Operation) []string {
+func annotationsToReset(operation spec.Operation) []advice.Text {
 	const rookAnnotations = names.ReplaceAnnotation + "*"
 	if operation == spec.Replace {
-		return []string{rookAnnotations, names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation}
+		return []advice.Text{rookAnnotations, names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation}
 	}
-	return []string{rookAnnotations, operation.Annotation(), names.ReplaceAbandonAnnotation}
+	return []advice.Text{rookAnnotations, advice.Name(operation.Annotation()), names.ReplaceAbandonAnnotation}
 }
 
 // inferredPhase derives the phase from the Deployment alone, so that it can be reported while Ceph is unreachable. The

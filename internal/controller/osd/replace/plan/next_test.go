@@ -165,8 +165,8 @@ func TestAnotherDiskAfterAFailedPreparation(t *testing.T) {
 		c.change(&s)
 
 		action := plan.Next(s)
-		saysDestroyed := strings.Contains(action.Text(), "unchanged: destroyed")
-		if action.Kind != c.wantKind || action.Reason != c.wantReason || !strings.Contains(action.Text(), c.wantText) || saysDestroyed {
+		saysDestroyed := strings.Contains(action.String(), "unchanged: destroyed")
+		if action.Kind != c.wantKind || action.Reason != c.wantReason || !strings.Contains(action.String(), c.wantText) || saysDestroyed {
 			t.Errorf("%s: Next = %+v, want %s with the reason %s and the text %q, and without \"unchanged: destroyed\"",
 				c.name, action, c.wantKind, c.wantReason, c.wantText)
 		}
@@ -369,7 +369,7 @@ func TestUnreportedOSDIsVerified(t *testing.T) {
 		if err := checkPreconditions(s, action); err != nil {
 			t.Errorf("%s: %v", c.name, err)
 		}
-		if action.Kind != c.wantKind || action.Reason != c.wantReason || !strings.Contains(action.Text(), c.wantText) {
+		if action.Kind != c.wantKind || action.Reason != c.wantReason || !strings.Contains(action.String(), c.wantText) {
 			t.Errorf("%s: Next = %+v, want %s with the reason %s and the text %q", c.name, action, c.wantKind, c.wantReason, c.wantText)
 		}
 	}
@@ -450,7 +450,7 @@ func TestWaitsNameTheBlocker(t *testing.T) {
 			state: drainingOSD(func(s *plan.State) {
 				s.Replicas = 0
 				s.Pods = []string{"p1"}
-				s.PodsHint = "node n1 does not answer"
+				s.StuckPod = &cephv1.Problem{Message: "node n1 does not answer"}
 			}),
 			wantPhase:  cephv1.OSDReplacementDestroying,
 			wantReason: "PodsTerminating",
@@ -481,7 +481,7 @@ func TestWaitsNameTheBlocker(t *testing.T) {
 		},
 	} {
 		action := plan.Next(c.state)
-		if action.Kind != plan.Wait || action.Phase != c.wantPhase || action.Reason != c.wantReason || !strings.Contains(action.Text(), c.wantText) {
+		if action.Kind != plan.Wait || action.Phase != c.wantPhase || action.Reason != c.wantReason || !strings.Contains(action.String(), c.wantText) {
 			t.Errorf("Next = %+v, want a wait in the phase %s with the reason %s and the text %q", action, c.wantPhase, c.wantReason, c.wantText)
 		}
 	}
@@ -564,7 +564,7 @@ func TestReusedID(t *testing.T) {
 		PrepareJob:     plan.Retry,
 		ForeignUUID:    true,
 	}
-	if action := plan.Next(s); action.Reason != "OSDIDTaken" || !action.Blocked || action.Hint == "" {
+	if action := plan.Next(s); action.Reason != "OSDIDTaken" || !action.NeedsPerson() || action.Hint() == "" {
 		t.Errorf("with a foreign UUID, Next = %+v, want it blocked by OSDIDTaken, with a remedy", action)
 	}
 
@@ -605,13 +605,13 @@ func TestACancelWaitsForThePod(t *testing.T) {
 		DoNotReconcile: true,
 		Saved:          savedState(drainStarted),
 		Pods:           []string{"p1"},
-		PodsHint:       "node n1 does not answer",
+		StuckPod:       &cephv1.Problem{Message: "node n1 does not answer"},
 	}
-	if action := plan.Next(s); action.Reason != "PodsTerminating" || action.Phase != cephv1.OSDReplacementCancelling || !action.Blocked {
+	if action := plan.Next(s); action.Reason != "PodsTerminating" || action.Phase != cephv1.OSDReplacementCancelling || !action.NeedsPerson() {
 		t.Errorf("with a pod, Next = %+v, want the phase Cancelling, blocked by PodsTerminating", action)
 	}
 
-	s.Pods, s.PodsHint = nil, ""
+	s.Pods, s.StuckPod = nil, nil
 	if action := plan.Next(s); action.Kind != plan.Release {
 		t.Errorf("without a pod, Next = %+v, want Release", action)
 	}
@@ -629,7 +629,7 @@ func TestAbandonOnDeletedNode(t *testing.T) {
 		Saved:          savedState(withDB),
 		NodeProblem:    "node n1 does not exist",
 	}
-	if action := plan.Next(s); action.Kind != plan.Wait || !action.Blocked {
+	if action := plan.Next(s); action.Kind != plan.Wait || !action.NeedsPerson() {
 		t.Errorf("with the node missing only from the cache, Next = %+v, want a blocked wait", action)
 	}
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -26,7 +27,7 @@ func (s State) onPVCs() bool { return s.Saved != nil && s.Saved.Record.Volumes !
 // awaitDeviceSet keeps an OSD from being destroyed while it could not be recreated.
 func (s State) awaitDeviceSet(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	if s.PVCs.SetProblem != "" {
-		return s.block(phase, "InvalidDeviceSet", "the OSD cannot be recreated: "+s.PVCs.SetProblem, ""), true
+		return s.block(phase, "InvalidDeviceSet", "the OSD cannot be recreated: "+s.PVCs.SetProblem, nil), true
 	}
 
 	// If the new volume would be too small, a running OSD is neither drained nor stopped. An OSD that is down is not blocked
@@ -49,12 +50,10 @@ func (s State) awaitNewPVCs(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	message := "the OSD is destroyed once PVC " + s.PVCs.New + " has a blank volume"
 	if s.DiskQuestion != "" {
 		return s.block(phase, "DiskCheckFailed", message+": "+s.DiskQuestion,
-			"correct that, and the check is repeated within five minutes; or cancel, change the device set's volumeClaimTemplates, and start again"), true
+			advice.Do("correct that, and the check is repeated within five minutes; or cancel, change the device set's volumeClaimTemplates, and start again")), true
 	}
 
-	action := s.wait(phase, "AwaitingVolume", message).poll(PollNode)
-	action.Hint = "status.components.provisioning shows its progress"
-	return action, !s.PVCs.NewUsable
+	return s.wait(phase, "AwaitingVolume", message).poll(PollNode), !s.PVCs.NewUsable
 }
 
 // planOldPVC disposes of one old PVC. The PVC is deleted only if the OSD is known to have been drained. After a
@@ -111,10 +110,8 @@ func (s State) planNewPVCs() Action {
 		return s.planReusedID(phase)
 	case s.PVCs.New == "":
 		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, and no PVC carries it", s.ID, s.UUID),
-			fmt.Sprintf("if its PVC was deleted while it was being prepared, run ceph osd destroy %d --force to continue", s.ID))
+			s.destroyByHand("if its PVC was deleted while it was being prepared, continue the replacement"))
 	}
 
-	action := s.wait(phase, "Preparing", "waiting for the new OSD on PVC "+s.PVCs.New).poll(PollNode)
-	action.Hint = "status.components.provisioning shows its progress"
-	return action
+	return s.wait(phase, "Preparing", "waiting for the new OSD on PVC "+s.PVCs.New).poll(PollNode)
 }

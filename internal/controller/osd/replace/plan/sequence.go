@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -100,7 +101,7 @@ func (s State) awaitNode(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	if s.NodeProblem == "" {
 		return Action{}, false
 	}
-	return s.block(phase, "NodeUnavailable", "the OSD cannot be recreated: "+s.NodeProblem, "bring the node back"), true
+	return s.block(phase, "NodeUnavailable", "the OSD cannot be recreated: "+s.NodeProblem, bringNodeBack), true
 }
 
 // planOwnDisk reuses the OSD's disk, which is s.Match. The provisioning controller starts no device
@@ -167,7 +168,8 @@ func (s State) planCleanup() Action {
 	// A removal never destroys its OSD, so somebody did that by hand. The id still has to be purged.
 	case s.Destroyed && !s.Requested:
 		return s.block(phase, "AlreadyDestroyed", "the OSD was destroyed manually, so its removal cannot be cancelled",
-			"set "+names.RemoveAnnotation+"="+spec.Remove.Confirmation(s.ID))
+			advice.Do("finish the removal").
+				Kubectl(s.Namespace, "annotate --overwrite deployment %s %s=%s", spec.Name(s.ID), names.RemoveAnnotation, spec.Remove.Confirmation(s.ID)))
 	case s.Destroyed:
 		return s.planAbandon(phase)
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -107,9 +108,17 @@ func (sibling Sibling) draining() bool {
 	return sibling.In || sibling.Safe != Safe
 }
 
+// set returns the OSD's set, or nil if it is replaced alone or its request is not accepted yet.
+func (s State) set() *Set {
+	if s.Saved == nil {
+		return nil
+	}
+	return s.Saved.Set
+}
+
 // setKind returns the kind of the OSD's set, or "" if it is replaced alone.
 func (s State) setKind() SetKind {
-	if s.Saved == nil || s.Saved.Set == nil {
+	if s.set() == nil {
 		return ""
 	}
 	return s.Saved.Set.Kind
@@ -141,14 +150,15 @@ func (s State) awaitMembers(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	// loss of whatever else is on that disk.
 	if len(s.NonMembers) > 0 && s.setKind() == "" {
 		return s.block(phase, "SharedDeviceChanged", "the disk cannot be pulled, because it holds "+strings.Join(s.NonMembers, ", ")+" too",
-			fmt.Sprintf("go on with kubectl castellan osd replace %d --same-disk; or %s, and then replace all OSDs on the disk", s.ID, s.cancelOrAbandonHint())), true
+			advice.Do("go on with the rebuild on the same disk").Plugin(s.Namespace, "osd replace %d --same-disk", s.ID).
+				Otherwise(s.cancelOrAbandon()).Then("then replace all OSDs on the disk")), true
 	}
 
 	// Nobody has confirmed the loss of an OSD that came to the device later, and it would be pulled with the others.
 	if len(s.NonMembers) > 0 {
 		return s.block(phase, "SharedDeviceChanged", fmt.Sprintf("%s of the set holds %s too, which was not there when the replacement was accepted",
 			s.sharedDevice(), strings.Join(s.NonMembers, ", ")),
-			"cancel the replacement and request it again if no OSD is destroyed yet; otherwise move that OSD away first"), true
+			advice.Do("cancel the replacement and request it again if no OSD is destroyed yet; otherwise move that OSD away first")), true
 	}
 
 	for _, sibling := range s.Siblings {
@@ -165,7 +175,7 @@ func (s State) awaitMembers(phase cephv1.OSDReplacementPhase) (Action, bool) {
 			return s.wait(phase, "SiblingsNotAccepted", fmt.Sprintf("%s on %s has not been accepted yet", sibling, s.sharedDevice())), true
 		default:
 			return s.block(phase, "SiblingsNotAccepted", fmt.Sprintf("%s on %s cannot join the replacement: %s", sibling, s.sharedDevice(), sibling.NotJoinedReason),
-				"the OSDs on it are replaced together: correct that; or cancel the others, and abandon any that is destroyed").poll(PollCeph), true
+				advice.Do("the OSDs on it are replaced together: correct that; or cancel the others, and abandon any that is destroyed")).poll(PollCeph), true
 		}
 	}
 

@@ -553,7 +553,7 @@ func TestSecondNewMetadataDevice(t *testing.T) {
 			Match:          secondDevice,
 		}
 		c.change(&s)
-		if action := plan.Next(s); action.Kind != c.wantKind || !strings.Contains(action.Text(), c.wantText) {
+		if action := plan.Next(s); action.Kind != c.wantKind || !strings.Contains(action.String(), c.wantText) {
 			t.Errorf("%s: Next = %+v, want %s with the text %q", c.name, action, c.wantKind, c.wantText)
 		}
 	}

@@ -2,10 +2,10 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/advice"
 )
 
 // planStart plans for an OSD whose Deployment has been handed back to the osd controller.
@@ -31,15 +31,13 @@ func (s State) planStart() Action {
 		return s.planCompletion(phase)
 	case s.Up:
 		action := s.wait(phase, "NotIn", "the OSD is up on its new disk and is not in")
-		action.Hint = fmt.Sprintf("the noin flag is set, or it was marked out manually: run ceph osd in %d", s.ID)
+		action.Remedy = advice.Do("the noin flag is set, or it was marked out manually; mark it in").Plugin(s.Namespace, "ceph osd in %d", s.ID)
 		return action
 	}
 
 	action := s.wait(phase, "Starting", "the OSD is starting on its new disk, and is not up yet")
-	if s.PodProblem != "" {
-		action.Message += ": " + s.PodProblem
-	}
-	action.Hint = fmt.Sprintf("if the new disk has failed, request its replacement again: %s", s.requestAnnotations())
+	action.Problem = action.Because(s.PodProblem)
+	action.Remedy = slices.Concat(action.Remedy, s.requestAgain())
 	return action
 }
 
@@ -69,11 +67,11 @@ func (s State) lacksOverrideWeight() bool {
 	return before.In && before.Reweight > 0 && !sameWeight(before.Reweight, 1) && sameWeight(s.Weight, 1)
 }
 
-// requestAnnotations returns the annotation and value that request this OSD's replacement.
-func (s State) requestAnnotations() string {
+// requestAgain returns the steps for a new disk that fails before its OSD has started.
+func (s State) requestAgain() advice.Remedy {
+	remedy := advice.Do("if the new disk has failed, request its replacement again").Plugin(s.Namespace, "osd replace %d", s.ID)
 	if s.setKind() == OnMetadata {
-		return fmt.Sprintf("%s=%s, or %s=%s", names.ReplaceAnnotation, spec.Confirmation(s.ID),
-			names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(s.ID))
+		return remedy.Then("or that of the metadata device").Plugin(s.Namespace, "osd replace %d --metadata", s.ID)
 	}
-	return names.ReplaceAnnotation + "=" + spec.Confirmation(s.ID)
+	return remedy
 }

@@ -27,6 +27,8 @@ package plan
 import (
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -98,20 +100,15 @@ const (
 	ConfirmedAbandon
 )
 
-// Refusal explains why a request is invalid.
-type Refusal struct {
-	// Reason is CamelCase and from a small set.
-	Reason string
-	// Message gives the problem and the remedy. It must be stable while the cause is unchanged.
-	Message string
-}
-
-// Text returns the refusal as it is stored and displayed.
-func (r Refusal) Text() string { return r.Reason + ": " + r.Message }
+// RefusalText returns a refusal as it is stored on the Deployment. A refusal's message must be stable while its cause is unchanged.
+func RefusalText(refusal *cephv1.Problem) string { return refusal.Reason + ": " + refusal.Message }
 
 // State holds every input to the next step of one OSD's replacement.
 type State struct {
 	ID int
+	// Namespace is that of the cluster, and Rescan the step that has its nodes scanned again. Both are only for remedies.
+	Namespace string
+	Rescan    advice.Remedy
 
 	// From the Deployment.
 
@@ -137,21 +134,21 @@ type State struct {
 	Abandon Abandon
 	// Replicas is the Deployment's spec.replicas.
 	Replicas int32
-	// RefusedText is the Text of the refusal that an earlier reconcile has stored on the Deployment, or "".
+	// RefusedText is the RefusalText that an earlier reconcile has stored on the Deployment, or "".
 	RefusedText string
 
 	// Refusal is the result of this reconcile's validation. It is set if a new request is invalid, or if an accepted request
 	// cannot keep its consent to one copy fewer.
-	Refusal *Refusal
+	Refusal *cephv1.Problem
 	// Unchecked is the read error that prevented the validation, or that prevented the check of the new disk's size.
 	Unchecked string
 
 	// Pods names the pods that have the OSD's id, of any owner and in any phase.
 	Pods []string
-	// PodsHint is the remedy for stuck pods, if any.
-	PodsHint string
+	// StuckPod is why one of those pods does not end by itself, or nil.
+	StuckPod *cephv1.Problem
 	// PodProblem explains why the OSD's pod does not run, if that is known.
-	PodProblem string
+	PodProblem *cephv1.Problem
 
 	// From Ceph.
 
@@ -181,7 +178,7 @@ type State struct {
 	PodReady bool
 	// StopRefused is why the disruption budget does not allow the running OSD to stop yet. It is nil if the budget allows
 	// the stop, or has not been asked.
-	StopRefused *Refusal
+	StopRefused *cephv1.Problem
 	// LacksData is true if objects are unfound, or PGs wait for an OSD that is down.
 	LacksData bool
 	// QueueReason explains why the OSD must wait before it is marked out; empty if it may proceed.
@@ -226,8 +223,8 @@ type State struct {
 	// HungPod describes a pod that writes to the node's disks and is stuck terminating. JobTrouble is a failure that the node
 	// has reported although its Job is still running.
 	HungPod, JobTrouble string
-	// JobObstacle is what keeps a Job from starting or ending, with its remedy.
-	JobObstacle string
+	// JobObstacle is what keeps a Job from starting or ending, or nil.
+	JobObstacle *cephv1.Problem
 	// VolumesText describes the database, WAL and neighboring volumes after a failed attempt; "" if
 	// there are none.
 	VolumesText string
@@ -295,7 +292,7 @@ type State struct {
 	Consent spec.Consent
 	// Liveness is Dead only if the OSD and all its remaining siblings are dead. WhyNotDead explains any other value.
 	Liveness   Liveness
-	WhyNotDead string
+	WhyNotDead cephv1.Problem
 }
 
 // hasMappingsToClose reports whether the OSD's volumes have dm-crypt mappings that a Job must close.

@@ -1,10 +1,10 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -155,17 +155,16 @@ func (s State) awaitMatch() (Action, bool) {
 	// the remedy, so this case precedes the next.
 	case s.Match == nil && s.SlotTakenBy != "":
 		return s.block(phase, "SlotInUse", fmt.Sprintf("the disk in the slot of osd.%d already serves this cluster as %s", s.ID, s.SlotTakenBy),
-			"to keep it that way, "+s.removalHint()+"; or put a blank disk into another slot and name it; "+s.namingHint()), true
+			s.removeInstead().Then("or put a blank disk into another slot").And(nameNewDisk)), true
 	case s.DiskQuestion != "":
-		hint := cmp.Or(s.wipeHint(), "correct that, or insert another blank disk")
-		return s.block(phase, "NewDiskAmbiguous", s.DiskQuestion, hint+"; "+s.namingHint()), true
+		remedy := s.wipeOr(advice.Do("correct that, or insert another blank disk"))
+		return s.block(phase, "NewDiskAmbiguous", s.DiskQuestion, remedy.And(nameNewDisk)), true
 
 	// The disks that the node has now are saved, so that a spare which was there all along is not taken for the new disk.
 	case s.Match == nil && len(s.Saved.Disks) == 0 && len(s.Disks) > 0:
 		return s.do(RecordNodeDisks, phase, "recording the node's current disks"), true
 	case s.Match == nil && s.NodeProblem != "":
-		return s.block(phase, "NodeUnavailable", "a new disk for "+s.Saved.DescribeDisk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; "+
-			"or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))), true
+		return s.block(phase, "NodeUnavailable", "a new disk for "+s.Saved.DescribeDisk()+" is needed, but "+s.NodeProblem, s.awaitOrAbandonNode()), true
 	case s.Match == nil:
 		return s.awaitSwap(), true
 	}
@@ -183,33 +182,35 @@ func (s State) awaitSize(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	}
 
 	purpose := "for its share of the data to fit below the nearfull ratio"
-	hint := "insert a larger disk in its place, or delete data"
+	var step advice.Text = "insert a larger disk in its place, or delete data"
 	switch {
 	case s.setKind() == OnMetadata:
 		purpose = "for the content of the old metadata device"
-		hint = "insert a larger disk in its place"
+		step = "insert a larger disk in its place"
 	case s.onPVCs() && s.PVCs.New != "":
-		hint = "delete data; or cancel, raise the request of the data PVC in the device set's volumeClaimTemplates, and start again"
+		step = "delete data; or cancel, raise the request of the data PVC in the device set's volumeClaimTemplates, and start again"
 	case s.onPVCs():
-		hint = "raise the request of the data PVC in the device set's volumeClaimTemplates, or delete data"
+		step = "raise the request of the data PVC in the device set's volumeClaimTemplates, or delete data"
 	}
-	return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and needs %d %s", s.matchedDisk(), s.Match.Size, s.MinSize, purpose), hint), true
+	return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and needs %d %s", s.matchedDisk(), s.Match.Size, s.MinSize, purpose),
+		advice.Do(step)), true
 }
 
-// cancelOrAbandonHint returns the command that stops a replacement: cancel while the id has the old uuid, and abandon after that.
-func (s State) cancelOrAbandonHint() string {
+// cancelOrAbandon returns the step that stops a replacement: cancel while the id has the old uuid, and abandon after that.
+func (s State) cancelOrAbandon() advice.Remedy {
 	if s.UUID == s.Saved.UUID {
-		return fmt.Sprintf("run kubectl castellan osd replace cancel %d", s.ID)
+		return s.remedies().Cancel()
 	}
-	return fmt.Sprintf("run kubectl castellan osd replace abandon %d", s.ID)
+	return s.abandon("abandon the replacement")
 }
 
-// removalHint returns the commands that end a replacement and remove the OSD from the cluster.
-func (s State) removalHint() string {
+// removeInstead returns the steps that end a replacement and remove the OSD from the cluster.
+func (s State) removeInstead() advice.Remedy {
 	if s.Saved.InPlace {
-		return fmt.Sprintf("run kubectl castellan osd replace cancel %[1]d and then kubectl castellan osd remove %[1]d", s.ID)
+		return advice.Do("to keep it that way, cancel the replacement").Plugin(s.Namespace, "osd replace cancel %d", s.ID).
+			Then("then remove the OSD").Plugin(s.Namespace, "osd remove %d", s.ID)
 	}
-	return fmt.Sprintf("run kubectl castellan osd replace abandon %d", s.ID)
+	return s.abandon("to keep it that way, abandon the replacement")
 }
 
 // awaitSwap returns the wait for a new disk, and chooses its wording. It asks for the old disk to be pulled only if it is certain
@@ -223,7 +224,8 @@ func (s State) awaitSwap() Action {
 
 	// This is the usual wait. The cases below adapt it while a scan is pending, after the disk of an attempt has disappeared,
 	// and while the old OSD is not destroyed yet.
-	wait := s.block(phase, "AwaitingSwap", "pull the disk "+s.Saved.DescribeDisk()+" and insert a new one", "")
+	wait := s.wait(phase, "AwaitingSwap", "pull the disk "+s.Saved.DescribeDisk()+" and insert a new one").poll(PollUser)
+	wait.Remedy = advice.Do("put a blank disk into node %s, in place of that one", s.Saved.Node)
 	switch {
 	case s.ScanPending && lastAttempt != nil:
 		wait = s.awaitJob(cephv1.OSDReplacementProvisioning, "Scanning",
@@ -233,36 +235,33 @@ func (s State) awaitSwap() Action {
 	case lastAttempt != nil:
 		wait.Message = "node " + s.Saved.Node + " no longer has the new disk " + attemptedDisk(lastAttempt) + ": insert a blank one"
 	case s.Saved.InPlace:
-		wait.Hint = "keep the old disk until all PGs are clean; the OSD is destroyed only once the new disk is there, so you can cancel until then"
+		wait.Remedy = advice.Remedy(wait.Remedy).
+			Then("keep the old disk until all PGs are clean; the OSD is destroyed only once the new disk is there, so you can cancel until then")
 		if s.Saved.Consented != nil && s.Liveness != Dead {
-			wait.Hint += "; the OSD was stopped at " + timeOfDay(*s.Saved.Consented) + ", and starts again after spec.disruptionManagement.osdMaintenanceTimeout"
+			wait.Message += "; the OSD was stopped at " + timeOfDay(*s.Saved.Consented) + ", and starts again after spec.disruptionManagement.osdMaintenanceTimeout"
 		}
 	}
 
-	if s.ScanPending && wait.Hint == "" {
-		wait.Hint = "if this lasts, see status.components.provisioning"
-	}
-
-	// An annotation that has no effect matters more to the user than the hints above, so these hints replace them.
+	// An annotation that has no effect matters more to the user than the steps above, so its remedy replaces them.
 	if !s.Requested {
-		wait.Hint = fmt.Sprintf("the OSD is destroyed, so it is too late to cancel; to give it up, set %s=%s",
-			names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))
+		wait.Message += "; the OSD is destroyed, so it is too late to cancel"
+		wait.Remedy = s.abandon("to give it up, abandon the replacement")
 	}
 	if s.Abandon == WrongAbandon {
-		wait.Hint = fmt.Sprintf("%s only accepts the value %s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))
+		wait.Message += fmt.Sprintf("; %s only accepts the value %s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))
+		wait.Remedy = s.abandon("to give it up, abandon the replacement")
 	}
 
 	return wait
 }
 
-// wipeHint returns the advice for a new disk that holds old data, or "".
-func (s State) wipeHint() string { return string(s.Wipe.Advice(s.Saved.Node, "use another one")) }
-
-// namingHint returns the command that selects the new disk.
-func (s State) namingHint() string {
-	command := fmt.Sprintf("kubectl castellan osd replace %d", s.ID)
-	if s.setKind() == OnMetadata {
-		command += " --metadata"
+// wipeOr returns the remedy for a new disk that holds old data, or else the given one.
+func (s State) wipeOr(other advice.Remedy) advice.Remedy {
+	if s.Wipe == nil {
+		return other
 	}
-	return "to name a disk, run " + command + " --with /dev/disk/by-id/..."
+	return s.Wipe.Advice(s.Saved.Node, "use another one")
 }
+
+// nameNewDisk has no command, because only the user knows the disk.
+var nameNewDisk = advice.Do("to name a disk, repeat the request with the option --with and the disk's link in /dev/disk/by-id")

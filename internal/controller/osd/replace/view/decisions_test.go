@@ -105,7 +105,7 @@ func TestDecisions(t *testing.T) {
 				if failure.Since != nil {
 					summary += " for long"
 				}
-				return summary + " | " + failure.Why
+				return summary + " | " + failure.Why.String()
 			case "Consent":
 				return fmt.Sprintf("%q", f.Consent(f.Set.IDs()))
 			case "DataElsewhere":

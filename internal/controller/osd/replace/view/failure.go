@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -44,10 +45,10 @@ const DeadAfter = 5 * time.Minute
 type Failure struct {
 	Liveness plan.Liveness
 	// Why explains any Liveness but plan.Dead.
-	Why string
-	// Excuse is a cause other than its disk for which the OSD may be down, such as a missing key or the flag noup, or "". It
+	Why cephv1.Problem
+	// Excuse is a cause other than its disk for which the OSD may be down, such as a missing key or the flag noup, or nil. It
 	// can be set with any Liveness, for example while it has not lasted long, or although the disk has left the node.
-	Excuse string
+	Excuse *cephv1.Problem
 	// NodeReadySince is when the OSD's node became ready. It is nil if the node is missing, not ready, cordoned or in maintenance.
 	NodeReadySince *time.Time
 	// Since is when the OSD began to fail. It is nil unless the length of that failure shows that the OSD is dead.
@@ -80,8 +81,8 @@ func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node
 
 	// A disk that was moved, or that a loose cable has hidden for a while, is not dead, whatever this node says.
 	if other := v.otherNodeOf(id, node); other != "" {
-		failure.Excuse = cephv1.WithHint("node "+other+" reports its disk", "if the disk is not there, rescan that node")
-		return failure.withLiveness(plan.MayWork, failure.Excuse), nil
+		failure.Excuse = &cephv1.Problem{Message: "node " + other + " reports its disk", Remedy: advice.Do("if the disk is not there, rescan that node")}
+		return failure.excused(), nil
 	}
 
 	if ptr.Deref(deployment.Spec.Replicas, 1) == 0 {
@@ -95,7 +96,7 @@ func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node
 	}
 
 	// A user who accepts the loss of the OSD's data has declared it dead, whatever else may keep it down.
-	excused := failure.Excuse != "" && v.Consent([]int{id}) != spec.AcceptLoss
+	excused := failure.Excuse != nil && v.Consent([]int{id}) != spec.AcceptLoss
 	nodeAway := hasNode && failure.NodeReadySince == nil
 	since := failingSince(deployment, pods, failure.NodeReadySince)
 	osd, _ := v.OSDMap.Find(id)
@@ -117,7 +118,7 @@ func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node
 	case failedRecently:
 		return failure.withLiveness(plan.Undecided, "it counts as dead if it is still down at "+since.Add(DeadAfter).UTC().Format("15:04:05")+" UTC"), nil
 	}
-	return failure.withLiveness(plan.MayWork, failure.Excuse), nil
+	return failure.excused(), nil
 }
 
 // OutSince returns since when an OSD has been down and out on a ready node: the later of the time in
@@ -134,7 +135,14 @@ func (f Failure) OutSince(deployment *appsv1.Deployment, upFrom int) (time.Time,
 
 func (f Failure) withLiveness(liveness plan.Liveness, why string) Failure {
 	f.Liveness = liveness
-	f.Why = why
+	f.Why = cephv1.Problem{Message: why}
+	return f
+}
+
+// excused returns the failure of an OSD that may work, because of its Excuse.
+func (f Failure) excused() Failure {
+	f.Liveness = plan.MayWork
+	f.Why = *f.Excuse
 	return f
 }
 
@@ -153,7 +161,10 @@ func (v *View) failureOfStopped(failure Failure, id int, diskGone bool) Failure 
 	case stoppedHere:
 		return failure.withLiveness(plan.Undecided, "it was stopped, and its disk may work")
 	}
-	return failure.withLiveness(plan.MayWork, cephv1.WithHint("its Deployment is scaled to 0, so nothing tries its disk", "scale it to 1 to find out"))
+
+	failure = failure.withLiveness(plan.MayWork, "its Deployment is scaled to 0, so nothing tries its disk")
+	failure.Why.Remedy = advice.Do("start it to find out").Kubectl(v.Namespace, "scale deployment %s --replicas=1", spec.Name(id))
+	return failure
 }
 
 // failingSince returns since when an OSD has been trying to run on its node. A new pod and a reboot each give the OSD
@@ -221,19 +232,19 @@ func (v *View) nodeReadySince(cl *cephv1.CephCluster, name string) *time.Time {
 	return &since
 }
 
-// excuse returns a cause other than its disk that may keep an OSD down, or "". The cause can lie in the spec, in Kubernetes, in a
+// excuse returns a cause other than its disk that may keep an OSD down, or nil. The cause can lie in the spec, in Kubernetes, in a
 // missing encryption key or in the flag noup. pods are the OSD's pods.
-func (v *View) excuse(ctx context.Context, id int, pods []corev1.Pod) (string, error) {
+func (v *View) excuse(ctx context.Context, id int, pods []corev1.Pod) (*cephv1.Problem, error) {
 	// The keys and the flags are read once per View.
 	var err error
 	if v.keptDown == nil {
 		v.unlockable, err = osdkey.Available(AllowCache(ctx), v.cache, v.Namespace)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		v.keptDown, err = v.readKeptDown(ctx)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 	}
 
@@ -241,39 +252,41 @@ func (v *View) excuse(ctx context.Context, id int, pods []corev1.Pod) (string, e
 	pvc := osdkey.Needed(deployment.Labels)
 	switch {
 	case pvc != "" && !v.unlockable.Has(pvc):
-		return osdkey.Unavailable, nil
+		return &cephv1.Problem{Message: osdkey.Unavailable}, nil
 	case v.keptDown.Has(id):
-		return cephv1.WithHint("Ceph's flag noup keeps it down", "see ceph health detail, and unset the flag"), nil
+		return &cephv1.Problem{Message: "Ceph's flag noup keeps it down", Remedy: advice.Do("unset the flag")}, nil
 	}
 
 	excuse := cmp.Or(diagnose.Deployment(deployment, nil), excuseOfPods(deployment, pods))
 	switch {
-	case excuse != "":
+	case excuse != nil:
 		return excuse, nil
 	case rollout.Stopped(deployment):
-		return cephv1.WithHint("an update that is not complete has restarted it", "see status.components.osd"), nil
+		return &cephv1.Problem{Message: "an update that is not complete has restarted it"}, nil
 	case rollout.Repaired(deployment):
 		// Whatever made the OSD fail at first may have ended, and the template would hide that.
-		return cephv1.WithHint("an update has given it a pod template with which no OSD has worked yet", "revert that edit, or see status.components.osd"), nil
+		return &cephv1.Problem{
+			Message: "an update has given it a pod template with which no OSD has worked yet", Remedy: advice.Do("revert that edit"),
+		}, nil
 	}
-	return "", nil
+	return nil, nil
 }
 
-// excuseOfPods returns why the OSD's pods prove nothing about its disk. It returns "" only if a pod has started and failed, for
+// excuseOfPods returns why the OSD's pods prove nothing about its disk. It returns nil only if a pod has started and failed, for
 // no reason that lies in its spec.
-func excuseOfPods(deployment *appsv1.Deployment, pods []corev1.Pod) string {
-	excuse := "its pod has not started, so nothing has tried its disk"
+func excuseOfPods(deployment *appsv1.Deployment, pods []corev1.Pod) *cephv1.Problem {
+	excuse := &cephv1.Problem{Message: "its pod has not started, so nothing has tried its disk"}
 	for i := range pods {
 		if diagnose.Misconfigured(&pods[i]) {
 			return diagnose.Pod(&pods[i])
 		}
 		if diagnose.Started(&pods[i]) {
-			excuse = ""
+			excuse = nil
 		}
 	}
 
 	if rollout.AwaitsStartupProbe(deployment, pods) {
-		return "it is still starting"
+		return &cephv1.Problem{Message: "it is still starting"}
 	}
 	return excuse
 }

@@ -33,6 +33,11 @@ func TestCommandsNameWhatCephNames(t *testing.T) {
 			want: "pg repair 2.1f",
 		},
 		{
+			name: "a damaged rank is tried again",
+			code: "MDS_DAMAGE", text: "1 mds daemon damaged|fs my-fs mds.0 is damaged",
+			want: "mds repaired my-fs:0",
+		},
+		{
 			name: "a name that a shell would interpret gets no command",
 			code: "POOL_APP_NOT_ENABLED", text: "x|application not enabled on pool 'a;reboot'",
 			want: "",
@@ -44,20 +49,32 @@ func TestCommandsNameWhatCephNames(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			remedy := raise(t, c.code, status.HealthWarn, false, strings.Split(c.text, "|"))[0].Remedy
-			_, commands, _ := strings.Cut(remedy, ": kubectl castellan ceph ")
-			if got := strings.ReplaceAll(commands, "kubectl castellan ceph ", ""); got != c.want {
+			var commands []string
+			for _, step := range raise(t, c.code, status.HealthWarn, false, strings.Split(c.text, "|"))[0].Remedy("ns") {
+				if command, isCeph := strings.CutPrefix(step.Command, "kubectl castellan -n ns ceph "); isCeph {
+					commands = append(commands, command)
+				}
+			}
+			if got := strings.Join(commands, " && "); got != c.want {
 				t.Errorf("the commands are %q, want %q", got, c.want)
 			}
 		})
 	}
 }
 
+func TestWhateverStopsIOHasAWayOut(t *testing.T) {
+	for code, r := range rules {
+		if r.stops && (len(r.remedy.steps) == 0 || r.remedy.steps[0].Text == "") {
+			t.Errorf("%s stops I/O, and has no remedy or only a link", code)
+		}
+	}
+}
+
 func TestRemediesLeadToExistingGuides(t *testing.T) {
 	link := regexp.MustCompile(`(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
 	for code, r := range rules {
-		for _, match := range link.FindAllStringSubmatch(r.remedy.advice, -1) {
-			page, err := os.ReadFile("../../../" + match[1])
+		for _, match := range link.FindAllStringSubmatch(r.remedy.steps.String(), -1) {
+			page, err := os.ReadFile("../../" + match[1])
 			if err != nil {
 				t.Errorf("%s: %v", code, err)
 				continue

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 )
 
@@ -24,9 +25,6 @@ type Check struct {
 	Cleared bool
 	// Down is the type of the daemons whose failure usually causes the check, such as "osd", or "".
 	Down string
-	// Remedy is "" for a rare code. If it has a command to run, that follows a colon and ends the text. Its commands
-	// have no namespace, and it names our guides by their paths in the repository, which begin with "docs/".
-	Remedy string
 
 	rule rule
 	// named holds the daemons, pools and so on that Ceph's messages name, in the forms of Subject.Names.
@@ -62,7 +60,6 @@ func interpret(code string, raised status.Check) Check {
 		check.Details = append(check.Details, strings.TrimSpace(detail.Message))
 	}
 	lines := append([]string{raised.Summary.Message}, check.Details...)
-	check.Remedy = meaning.remedy.text(lines)
 
 	check.partial = len(raised.Detail) >= shortestLimit
 	for _, line := range lines {
@@ -72,6 +69,11 @@ func interpret(code string, raised status.Check) Check {
 		}
 	}
 	return check
+}
+
+// Remedy returns the steps that clear the check in the cluster of a namespace. A rare code has none.
+func (c Check) Remedy(namespace string) advice.Remedy {
+	return inNamespace(c.rule.remedy.stepsFor(append([]string{c.Message}, c.Details...)), namespace)
 }
 
 // Names returns what the check names, once each and in the forms of Subject.Names.

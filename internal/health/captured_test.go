@@ -30,10 +30,11 @@ func TestRealChecksAreUnderstood(t *testing.T) {
 			if c.Muted {
 				continue
 			}
-			if c.Remedy == "" {
+			remedy := c.Remedy("rook-ceph")
+			if len(remedy) == 0 {
 				t.Errorf("%s: %s has no remedy, although a common fault raises it", file, c.Code)
 			}
-			fmt.Fprintf(&got, "%s\n  problem: %t\n  names:   %q\n  remedy:  %s\n", c.Code, c.Problem, c.Names(), c.Remedy)
+			fmt.Fprintf(&got, "%s\n  problem: %t\n  names:   %q\n  remedy:  %s\n", c.Code, c.Problem, c.Names(), remedy)
 		}
 	}
 

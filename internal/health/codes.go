@@ -51,7 +51,7 @@ var rules = map[string]rule{
 	"MGR_DOWN":                {concerns: Mgr, stops: true, everywhere: true, down: "mgr", remedy: mgrDown},
 	"MGR_MODULE_DEPENDENCY":   {concerns: Mgr | Filesystem, remedy: moduleCannotRun},
 	"MGR_MODULE_ERROR":        {concerns: Mgr | Filesystem, remedy: moduleFailed},
-	"RECENT_MGR_MODULE_CRASH": {concerns: Mgr, remedy: crashed},
+	"RECENT_MGR_MODULE_CRASH": {concerns: Mgr, remedy: moduleCrashed},
 
 	// OSDs. Those that hold up clients also concern the pools on them. A pool's PGs show what a down OSD means for it.
 	"OSD_DOWN":                 {concerns: OSD, down: "osd", remedy: osdDown},
@@ -75,7 +75,7 @@ var rules = map[string]rule{
 	"BLUEFS_AVAILABLE_SPACE":          {concerns: OSD},
 	"BLUEFS_LOW_SPACE":                {concerns: OSD},
 	"BLUEFS_SPILLOVER":                {concerns: OSD, remedy: spillover},
-	"BLUESTORE_DISK_SIZE_MISMATCH":    {concerns: OSD},
+	"BLUESTORE_DISK_SIZE_MISMATCH":    {concerns: OSD, remedy: wrongSize},
 	"BLUESTORE_FRAGMENTATION":         {concerns: OSD},
 	"BLUESTORE_FREE_FRAGMENTATION":    {concerns: OSD},
 	"BLUESTORE_LEGACY_STATFS":         {concerns: OSD},
@@ -103,7 +103,7 @@ var rules = map[string]rule{
 	"OSD_SCRUB_ERRORS":      {concerns: clusterOnly, remedy: scrubErrors}, // PG_DAMAGED names the PGs
 
 	// Pools
-	"POOL_FULL":                            {concerns: Pool, stops: true, remedy: full},
+	"POOL_FULL":                            {concerns: Pool, stops: true, remedy: poolFull},
 	"POOL_BACKFILLFULL":                    {concerns: Pool, remedy: nearlyFull},
 	"POOL_NEARFULL":                        {concerns: Pool, remedy: nearlyFull},
 	"POOL_NEAR_FULL":                       {concerns: Pool, remedy: nearQuota},
@@ -122,13 +122,13 @@ var rules = map[string]rule{
 
 	// Filesystems. Ceph's documentation and its mons have different names for some codes; see ruleOf.
 	"FS_DEGRADED":                   {concerns: Filesystem, stops: true, down: "mds", remedy: rankMissing},
-	"FS_WITH_FAILED_MDS":            {concerns: Filesystem, stops: true, down: "mds", remedy: rankMissing},
+	"FS_WITH_FAILED_MDS":            {concerns: Filesystem, stops: true, down: "mds", remedy: tooFewMDSs},
 	"FS_INLINE_DATA_DEPRECATED":     {concerns: Filesystem},
 	"MDS_ALL_DOWN":                  {concerns: Filesystem, stops: true, down: "mds", remedy: notJoinable},
 	"MDS_INSUFFICIENT_STANDBY":      {concerns: Filesystem, down: "mds", remedy: noStandby},
-	"MDS_UP_LESS_THAN_MAX":          {concerns: Filesystem, down: "mds", remedy: rankMissing},
-	"MDS_DAMAGE":                    {concerns: Filesystem | MDS, stops: true},
-	"MDS_READ_ONLY":                 {concerns: Filesystem | MDS, stops: true},
+	"MDS_UP_LESS_THAN_MAX":          {concerns: Filesystem, down: "mds", remedy: tooFewMDSs},
+	"MDS_DAMAGE":                    {concerns: Filesystem | MDS, stops: true, remedy: damagedMetadata},
+	"MDS_READ_ONLY":                 {concerns: Filesystem | MDS, stops: true, remedy: readOnlyMDS},
 	"MDS_CACHE_OVERSIZED":           {concerns: Filesystem | MDS, remedy: mdsMemory},
 	"MDS_CLIENTS_BROKEN_ROOTSQUASH": {concerns: Filesystem | MDS},
 	"MDS_CLIENTS_LAGGY":             {concerns: Filesystem | MDS},
