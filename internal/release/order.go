@@ -2,7 +2,6 @@ package release
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -86,14 +85,6 @@ func MayStart(t names.DaemonType, target Version, running Running) Gate {
 	return Gate{Open: len(blockers) == 0, Blockers: blockers}
 }
 
-// byOrder sorts daemon types by upgrade rank, and then by name.
-func byOrder(a, b names.DaemonType) int {
-	if d := order(a) - order(b); d != 0 {
-		return d
-	}
-	return strings.Compare(string(a), string(b))
-}
-
 // count returns how many daemons of a type run a version, whatever their commits.
 func (r Running) count(t names.DaemonType, v Version) int {
 	n := 0
@@ -103,15 +94,4 @@ func (r Running) count(t names.DaemonType, v Version) int {
 		}
 	}
 	return n
-}
-
-// Next returns the first type, in upgrade order, with daemons not running target. It returns false
-// if the upgrade is complete.
-func Next(target Version, running Running) (names.DaemonType, bool) {
-	for _, t := range slices.SortedFunc(maps.Keys(running), byOrder) {
-		if running.Count(t) > 0 && !running.AllAt(t, target) {
-			return t, true
-		}
-	}
-	return "", false
 }

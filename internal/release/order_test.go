@@ -2,7 +2,9 @@ package release
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -149,12 +151,24 @@ func TestMayStartSafety(t *testing.T) {
 	}
 }
 
-// An upgrade that follows Next and respects the gates always completes.
+// nextToUpgrade returns the first type, in upgrade order and then by name, with daemons that do not run target.
+func nextToUpgrade(target Version, running Running) (names.DaemonType, bool) {
+	byName := slices.Sorted(maps.Keys(running))
+	byOrder := func(a, b names.DaemonType) int { return order(a) - order(b) }
+	for _, t := range slices.SortedStableFunc(slices.Values(byName), byOrder) {
+		if !running.AllAt(t, target) {
+			return t, true
+		}
+	}
+	return "", false
+}
+
+// An upgrade that follows the order and respects the gates always completes.
 func TestUpgradeCompletes(t *testing.T) {
 	running := Running{names.Mon: at(squid, 3), names.Mgr: at(squid, 2), names.OSD: at(squid, 4), names.MDS: at(squid, 2), names.RGW: at(squid, 1)}
 	var order []names.DaemonType
 	for step := 0; ; step++ {
-		typ, more := Next(tentacle, running)
+		typ, more := nextToUpgrade(tentacle, running)
 		if !more {
 			break
 		}
@@ -162,7 +176,7 @@ func TestUpgradeCompletes(t *testing.T) {
 			t.Fatalf("the upgrade is not complete after 20 steps: %v", running)
 		}
 		if gate := MayStart(typ, tentacle, running); !gate.Open {
-			t.Fatalf("Next names %s, whose gate is shut: %s", typ, gate.Message(typ, tentacle))
+			t.Fatalf("the next type is %s, whose gate is shut: %s", typ, gate.Message(typ, tentacle))
 		}
 		if len(order) == 0 || order[len(order)-1] != typ {
 			order = append(order, typ)

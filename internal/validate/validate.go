@@ -34,15 +34,6 @@ func (p Problem) String() string {
 	return fmt.Sprintf("%s: %s; %s", p.Key, p.Problem, p.Hint)
 }
 
-// Join returns all problems as one text for the message of a condition.
-func Join(problems []Problem) string {
-	out := make([]string, len(problems))
-	for i, p := range problems {
-		out[i] = p.String()
-	}
-	return strings.Join(out, ". ")
-}
-
 // Keys returns the sorted keys of m, so that problems are reported deterministically.
 func Keys[V any](m map[string]V) []string {
 	out := make([]string, 0, len(m))

@@ -218,24 +218,19 @@ type Metadata struct {
 	Version string `json:"ceph_version"`
 	Short   string `json:"ceph_version_short"`
 	// Release is the release's name.
-	Release     string `json:"ceph_release"`
-	OSDData     string `json:"osd_data"`
-	ObjectStore string `json:"osd_objectstore"`
+	Release string `json:"ceph_release"`
 	// Devices are kernel names of the disks below, separated by commas;
-	// DeviceIDs and DevicePaths are lists of name=value in the same way.
-	Devices     string `json:"devices"`
-	DeviceIDs   string `json:"device_ids"`
-	DevicePaths string `json:"device_paths"`
-	Rotational  string `json:"rotational"`
-	BdevPath    string `json:"bluestore_bdev_partition_path"`
-	BdevSize    string `json:"bluestore_bdev_size"`
-	// DedicatedDB and DedicatedWAL are "1" when BlueFS has its own device.
+	// DeviceIDs is a list of name=value in the same way.
+	Devices    string `json:"devices"`
+	DeviceIDs  string `json:"device_ids"`
+	Rotational string `json:"rotational"`
+	BdevPath   string `json:"bluestore_bdev_partition_path"`
+	BdevSize   string `json:"bluestore_bdev_size"`
+	// DedicatedDB is "1" when BlueFS has its own device.
 	DedicatedDB  string `json:"bluefs_dedicated_db"`
-	DedicatedWAL string `json:"bluefs_dedicated_wal"`
 	FrontAddr    string `json:"front_addr"`
 	BackAddr     string `json:"back_addr"`
 	DefaultClass string `json:"default_device_class"`
-	KernelString string `json:"kernel_version"`
 	CreatedAt    string `json:"created_at"`
 }
 
@@ -272,8 +267,6 @@ type NodeUsage struct {
 // UsageSummary is the sum over the OSDs; sizes in KiB.
 type UsageSummary struct {
 	TotalKB            int64   `json:"total_kb"`
-	TotalKBUsed        int64   `json:"total_kb_used"`
-	TotalKBAvail       int64   `json:"total_kb_avail"`
 	AverageUtilization float64 `json:"average_utilization"`
 }
 
@@ -282,16 +275,14 @@ type StopAnswer struct {
 	OK bool `json:"ok_to_stop"`
 	// OSDs is the set the answer is about: those asked for, or more when a
 	// maximum was given.
-	OSDs        []int `json:"osds"`
-	NumOKPGs    int   `json:"num_ok_pgs"`
-	NumNotOKPGs int   `json:"num_not_ok_pgs"`
+	OSDs     []int `json:"osds"`
+	NumOKPGs int   `json:"num_ok_pgs"`
 	// BadInactive would become inactive, BadAlready are inactive, Unknown have
 	// not been reported by any OSD yet: each makes the answer no.
 	BadInactive []string `json:"bad_become_inactive,omitempty"`
 	BadAlready  []string `json:"bad_already_inactive,omitempty"`
 	Unknown     []string `json:"unknown_pgs,omitempty"`
 	OKDegraded  []string `json:"ok_become_degraded,omitempty"`
-	OKMore      []string `json:"ok_become_more_degraded,omitempty"`
 }
 
 // SafeAnswer is the output of `osd safe-to-destroy`: each id asked for is in exactly one of the

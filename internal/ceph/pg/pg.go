@@ -28,7 +28,6 @@ type PG struct {
 	// Up is where CRUSH wants the PG, Acting where it is served from.
 	Up            []int `json:"up"`
 	Acting        []int `json:"acting"`
-	UpPrimary     int   `json:"up_primary"`
 	ActingPrimary int   `json:"acting_primary"`
 	// ReportedEpoch is the OSD map epoch of its last report. Dump sets neither ReportedEpoch nor Objects.
 	ReportedEpoch int     `json:"reported_epoch"`
@@ -96,20 +95,14 @@ type Count struct {
 
 // Stat is the summary of `pg stat`; sizes in bytes.
 type Stat struct {
-	ByState             []Count `json:"num_pg_by_state"`
-	NumPGs              int     `json:"num_pgs"`
-	NumBytes            int64   `json:"num_bytes"`
-	TotalBytes          int64   `json:"total_bytes"`
-	TotalAvailBytes     int64   `json:"total_avail_bytes"`
-	TotalUsedBytes      int64   `json:"total_used_bytes"`
-	TotalUsedRawBytes   int64   `json:"total_used_raw_bytes"`
-	DegradedObjects     int64   `json:"degraded_objects"`
-	DegradedTotal       int64   `json:"degraded_total"`
-	MisplacedObjects    int64   `json:"misplaced_objects"`
-	MisplacedTotal      int64   `json:"misplaced_total"`
-	UnfoundObjects      int64   `json:"unfound_objects"`
-	RecoveringBytesSec  int64   `json:"recovering_bytes_per_sec"`
-	RecoveringObjectSec int64   `json:"recovering_objects_per_sec"`
+	ByState          []Count `json:"num_pg_by_state"`
+	NumPGs           int     `json:"num_pgs"`
+	TotalBytes       int64   `json:"total_bytes"`
+	DegradedObjects  int64   `json:"degraded_objects"`
+	DegradedTotal    int64   `json:"degraded_total"`
+	MisplacedObjects int64   `json:"misplaced_objects"`
+	MisplacedTotal   int64   `json:"misplaced_total"`
+	UnfoundObjects   int64   `json:"unfound_objects"`
 }
 
 // AllClean reports whether there are PGs and every one is Clean.

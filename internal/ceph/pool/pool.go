@@ -43,7 +43,6 @@ type Detail struct {
 	CrushRule     int    `json:"crush_rule"`
 	PGNum         int    `json:"pg_num"`
 	PGNumTarget   int    `json:"pg_num_target"`
-	PGPNum        int    `json:"pg_placement_num"`
 	PGPNumTarget  int    `json:"pg_placement_num_target"`
 	AutoscaleMode string `json:"pg_autoscale_mode"`
 	// FlagsNames is a list of flags joined by commas: hashpspool, ec_overwrites, bulk, ...

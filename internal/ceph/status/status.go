@@ -61,9 +61,7 @@ type Status struct {
 	ElectionEpoch int      `json:"election_epoch"`
 	Quorum        []int    `json:"quorum"`
 	QuorumNames   []string `json:"quorum_names"`
-	// QuorumAge is in seconds.
-	QuorumAge int `json:"quorum_age"`
-	Monmap    struct {
+	Monmap        struct {
 		Epoch             int    `json:"epoch"`
 		MinMonReleaseName string `json:"min_mon_release_name"`
 		NumMons           int    `json:"num_mons"`
@@ -78,10 +76,9 @@ type Status struct {
 	PGMap  PGMap `json:"pgmap"`
 	FSMap  FSMap `json:"fsmap"`
 	MgrMap struct {
-		Available   bool              `json:"available"`
-		NumStandbys int               `json:"num_standbys"`
-		Modules     []string          `json:"modules"`
-		Services    map[string]string `json:"services"`
+		Available bool              `json:"available"`
+		Modules   []string          `json:"modules"`
+		Services  map[string]string `json:"services"`
 	} `json:"mgrmap"`
 	ProgressEvents map[string]struct {
 		Message  string  `json:"message"`
@@ -91,26 +88,18 @@ type Status struct {
 
 // PGMap sums up PGs and capacity; bytes, per-second rates, ratios 0 to 1.
 type PGMap struct {
-	ByState               []StateCount `json:"pgs_by_state"`
-	NumPGs                int          `json:"num_pgs"`
-	NumPools              int          `json:"num_pools"`
-	NumObjects            int64        `json:"num_objects"`
-	DataBytes             int64        `json:"data_bytes"`
-	BytesUsed             int64        `json:"bytes_used"`
-	BytesAvail            int64        `json:"bytes_avail"`
-	BytesTotal            int64        `json:"bytes_total"`
-	DegradedObjects       int64        `json:"degraded_objects"`
-	DegradedTotal         int64        `json:"degraded_total"`
-	DegradedRatio         float64      `json:"degraded_ratio"`
-	MisplacedObjects      int64        `json:"misplaced_objects"`
-	MisplacedTotal        int64        `json:"misplaced_total"`
-	MisplacedRatio        float64      `json:"misplaced_ratio"`
-	UnfoundObjects        int64        `json:"unfound_objects"`
-	RecoveringBytesPerSec int64        `json:"recovering_bytes_per_sec"`
-	ReadBytesPerSec       int64        `json:"read_bytes_sec"`
-	WriteBytesPerSec      int64        `json:"write_bytes_sec"`
-	ReadOpsPerSec         int64        `json:"read_op_per_sec"`
-	WriteOpsPerSec        int64        `json:"write_op_per_sec"`
+	ByState          []StateCount `json:"pgs_by_state"`
+	NumPGs           int          `json:"num_pgs"`
+	NumObjects       int64        `json:"num_objects"`
+	BytesUsed        int64        `json:"bytes_used"`
+	BytesAvail       int64        `json:"bytes_avail"`
+	BytesTotal       int64        `json:"bytes_total"`
+	DegradedObjects  int64        `json:"degraded_objects"`
+	DegradedTotal    int64        `json:"degraded_total"`
+	MisplacedObjects int64        `json:"misplaced_objects"`
+	MisplacedTotal   int64        `json:"misplaced_total"`
+	MisplacedRatio   float64      `json:"misplaced_ratio"`
+	UnfoundObjects   int64        `json:"unfound_objects"`
 }
 
 // StateCount is how many PGs are in one state.
@@ -197,11 +186,8 @@ type DF struct {
 
 // Capacity is raw capacity in bytes.
 type Capacity struct {
-	Total    int64   `json:"total_bytes"`
-	Avail    int64   `json:"total_avail_bytes"`
-	Used     int64   `json:"total_used_bytes"`
-	UsedRaw  int64   `json:"total_used_raw_bytes"`
-	RawRatio float64 `json:"total_used_raw_ratio"`
+	Total int64 `json:"total_bytes"`
+	Used  int64 `json:"total_used_bytes"`
 }
 
 // PoolDF is the usage of one pool.
@@ -210,11 +196,10 @@ type PoolDF struct {
 	Name  string `json:"name"`
 	Stats struct {
 		// Stored is what users put in, Used what that takes on the disks.
-		Stored      int64   `json:"stored"`
-		Objects     int64   `json:"objects"`
-		Used        int64   `json:"bytes_used"`
-		PercentUsed float64 `json:"percent_used"`
-		MaxAvail    int64   `json:"max_avail"`
+		Stored   int64 `json:"stored"`
+		Objects  int64 `json:"objects"`
+		Used     int64 `json:"bytes_used"`
+		MaxAvail int64 `json:"max_avail"`
 	} `json:"stats"`
 }
 

@@ -96,19 +96,6 @@ func (e *ExitError) Is(target error) bool {
 	return ok && e.Code > 0 && int(errno) == e.Code
 }
 
-// Code is the exit code in err: 0 for nil, -1 when the program did not exit by
-// itself.
-func Code(err error) int {
-	e, exited := errors.AsType[*ExitError](err)
-	switch {
-	case err == nil:
-		return 0
-	case exited:
-		return e.Code
-	}
-	return -1
-}
-
 // OS runs programs of this machine. The zero value is usable.
 type OS struct {
 	// Env is passed on to every program instead of this process' environment.

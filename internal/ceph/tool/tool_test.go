@@ -96,7 +96,7 @@ func TestStdin(t *testing.T) {
 
 func TestExitCode(t *testing.T) {
 	_, err := OS{}.Run(t.Context(), helperCall(t, "fail"))
-	if e, ok := errors.AsType[*ExitError](err); !ok || e.Code != 22 || Code(err) != 22 {
+	if e, ok := errors.AsType[*ExitError](err); !ok || e.Code != 22 {
 		t.Fatalf("error = %v, want an ExitError with code 22", err)
 	}
 	if !errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOENT) {
@@ -121,7 +121,7 @@ func TestDeadline(t *testing.T) {
 	call.Timeout = 200 * time.Millisecond
 	start := time.Now()
 	_, err := OS{}.Run(t.Context(), call)
-	if !errors.Is(err, context.DeadlineExceeded) || Code(err) != -1 {
+	if !errors.Is(err, context.DeadlineExceeded) || exitedByItself(err) {
 		t.Errorf("error = %v, want DeadlineExceeded and no exit code", err)
 	}
 	if d := time.Since(start); d > 10*time.Second {
@@ -131,7 +131,12 @@ func TestDeadline(t *testing.T) {
 
 func TestMissingProgram(t *testing.T) {
 	_, err := OS{}.Run(t.Context(), Call{Program: "no-such-program-of-ceph"})
-	if err == nil || Code(err) != -1 || errors.Is(err, syscall.EINVAL) {
+	if err == nil || exitedByItself(err) || errors.Is(err, syscall.EINVAL) {
 		t.Errorf("error = %v, want one without an exit code or errno", err)
 	}
+}
+
+func exitedByItself(err error) bool {
+	exit, ok := errors.AsType[*ExitError](err)
+	return ok && exit.Code != -1
 }

@@ -111,7 +111,10 @@ func (s *zoneSite) exec(ctx context.Context, _ *corev1.Pod, _ string, command []
 	must(streams.Out.Write(out.Stdout))
 	if err != nil {
 		must(fmt.Fprint(streams.Err, err))
-		return plugin.ExitCode(tool.Code(err))
+		if exit, ok := errors.AsType[*tool.ExitError](err); ok {
+			return plugin.ExitCode(exit.Code)
+		}
+		return plugin.ExitCode(-1)
 	}
 	return nil
 }

@@ -1,12 +1,11 @@
 package bucketconfig
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/castellan-storage/castellan/internal/validate"
 )
 
 func TestParse(t *testing.T) {
@@ -135,10 +134,10 @@ func TestParse(t *testing.T) {
 				}
 			}
 			if diff := cmp.Diff(tc.problemKeys, keys); diff != "" {
-				t.Errorf("problems (-want +got):\n%s%s", diff, validate.Join(problems))
+				t.Errorf("problems (-want +got):\n%s%s", diff, fmt.Sprint(problems))
 			}
-			if !strings.Contains(validate.Join(problems), tc.problemText) {
-				t.Errorf("want %q in %q", tc.problemText, validate.Join(problems))
+			if !strings.Contains(fmt.Sprint(problems), tc.problemText) {
+				t.Errorf("want %q in %q", tc.problemText, fmt.Sprint(problems))
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package poolparams
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -95,10 +96,10 @@ func TestCheck(t *testing.T) {
 		t.Run(tc.title, func(t *testing.T) {
 			got := Check(tc.parameters)
 			if diff := cmp.Diff(tc.want, problemKeys(got)); diff != "" {
-				t.Errorf("problems (-want +got):\n%s%s", diff, validate.Join(got))
+				t.Errorf("problems (-want +got):\n%s%s", diff, fmt.Sprint(got))
 			}
-			if !strings.Contains(validate.Join(got), tc.problemText) {
-				t.Errorf("want %q in %q", tc.problemText, validate.Join(got))
+			if !strings.Contains(fmt.Sprint(got), tc.problemText) {
+				t.Errorf("want %q in %q", tc.problemText, fmt.Sprint(got))
 			}
 			for _, p := range got {
 				if p.Problem == "" || p.Hint == "" {

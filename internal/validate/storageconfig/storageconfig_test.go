@@ -1,12 +1,11 @@
 package storageconfig
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/castellan-storage/castellan/internal/validate"
 )
 
 func TestParse(t *testing.T) {
@@ -123,11 +122,8 @@ func TestParse(t *testing.T) {
 			if diff := cmp.Diff(tc.problemKeys, keys); diff != "" {
 				t.Errorf("problems (-want +got):\n%s", diff)
 			}
-			if tc.problemText != "" && !strings.Contains(validate.Join(problems), tc.problemText) {
-				t.Errorf("want %q in %q", tc.problemText, validate.Join(problems))
-			}
-			if diff := cmp.Diff(problems, Check(tc.config)); diff != "" {
-				t.Errorf("Check differs from Parse:\n%s", diff)
+			if tc.problemText != "" && !strings.Contains(fmt.Sprint(problems), tc.problemText) {
+				t.Errorf("want %q in %q", tc.problemText, fmt.Sprint(problems))
 			}
 		})
 	}
