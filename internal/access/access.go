@@ -213,8 +213,8 @@ func (c Cluster) ManagesPodBudgets() bool {
 }
 
 // Budget returns the disruption budget of a cluster for the current reconcile.
-func (r Reader) Budget(ctx context.Context, cl *cephv1.CephCluster, c ceph.Commander) budget.Budget {
-	return budget.Budget{Cluster: cl, Cache: r.Cache, Live: r.Live, Ceph: c, Now: kit.Now(ctx)}
+func (r Reader) Budget(ctx context.Context, c Cluster) budget.Budget {
+	return budget.Budget{Cluster: c.Object, Cache: r.Cache, Live: r.Live, Ceph: c.Ceph, Now: kit.Now(ctx), Unguarded: !c.ManagesPodBudgets()}
 }
 
 // Active returns the CephCluster that the operator runs in a namespace, or nil if there is none. Of several, Precedes chooses one.

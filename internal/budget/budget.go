@@ -23,7 +23,6 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -66,13 +65,8 @@ type Budget struct {
 	Cache, Live client.Reader
 	Ceph        ceph.Commander
 	Now         time.Time
-	// UnguardedByDefault means that the cluster has no PDBs unless its spec asks for them. Only MonEvictions and
-	// NoEvictions need it, because no other method creates a PDB unasked.
-	UnguardedByDefault bool
-}
-
-func (b Budget) managesPDBs() bool {
-	return ptr.Deref(b.Cluster.Spec.DisruptionManagement.ManagePodBudgets, !b.UnguardedByDefault)
+	// Unguarded means that the operator manages no PDBs for the cluster.
+	Unguarded bool
 }
 
 // Request asks to stop daemons of one type and one failure domain.

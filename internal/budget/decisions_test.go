@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -233,7 +234,8 @@ func planned(p kit.Plan) string {
 // decide calls the method that the facts ask for, and describes its result.
 func (f *facts) decide(ctx context.Context) string {
 	api := f.kubernetes()
-	b := Budget{Cluster: &f.Cluster, Cache: api, Live: api, Ceph: f.ceph(), Now: decisiontest.Now, UnguardedByDefault: true}
+	managed := ptr.Deref(f.Cluster.Spec.DisruptionManagement.ManagePodBudgets, false)
+	b := Budget{Cluster: &f.Cluster, Cache: api, Live: api, Ceph: f.ceph(), Now: decisiontest.Now, Unguarded: !managed}
 	switch f.Ask {
 	case "Evictions":
 		e := b.Evictions(ctx)

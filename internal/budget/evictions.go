@@ -260,7 +260,7 @@ func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 // NoEvictions returns the plan that closes the PDBs of the mons and OSDs. It is for times when no controller keeps them current.
 func (b Budget) NoEvictions(ctx context.Context) (kit.Plan, error) {
 	var plan kit.Plan
-	if !b.managesPDBs() {
+	if b.Unguarded {
 		return plan, nil
 	}
 
@@ -300,7 +300,7 @@ func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stre
 	// for good, so there is none. If it asks for more, drains wait for the third mon.
 	noneToSpare := len(inQuorum) < 3
 	waitingCannotHelp := noneToSpare && b.Cluster.Spec.Mon.EffectiveCount() < 3
-	if waitingCannotHelp || !b.managesPDBs() {
+	if waitingCannotHelp || b.Unguarded {
 		return kit.Plan{Delete: []kit.Object{&policyv1.PodDisruptionBudget{ObjectMeta: b.meta(MonPDB, "")}}}, nil
 	}
 

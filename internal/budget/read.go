@@ -44,7 +44,7 @@ func (b Budget) readKubernetes(ctx context.Context, kind names.DaemonType, deplo
 	}
 
 	var err error
-	if pdbOf(kind) != "" && b.managesPDBs() {
+	if pdbOf(kind) != "" && !b.Unguarded {
 		state.pdb, err = kube.Lookup[policyv1.PodDisruptionBudget](ctx, b.Live, b.key(pdbOf(kind)))
 		if err != nil {
 			return nil, fmt.Errorf("reading PodDisruptionBudget %s: %w", pdbOf(kind), err)

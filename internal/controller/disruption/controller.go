@@ -129,7 +129,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 
 	observed.ManagesPDBs = cluster.ManagesPodBudgets()
 
-	clusterBudget := c.Budget(ctx, cl, cluster.Ceph)
+	clusterBudget := c.Budget(ctx, cluster)
 	grants, err := clusterBudget.Grants(ctx)
 	if err != nil {
 		return Observed{}, err

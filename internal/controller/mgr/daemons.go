@@ -52,7 +52,7 @@ func (c *Controller) observeMgrs(ctx context.Context, cl *cephv1.CephCluster, cl
 		},
 		Deferred: func(id string) bool { return id != spec.ID(0) && deferStandby(cl, *observed) },
 		MayStop: func(ctx context.Context, request budget.Request) (budget.Answer, error) {
-			return c.Budget(ctx, cl, cluster.Ceph).AskMgrs(ctx, expectedMgrs(*observed), request)
+			return c.Budget(ctx, cluster).AskMgrs(ctx, expectedMgrs(*observed), request)
 		},
 		Up: func(ctx context.Context) (map[string]bool, error) {
 			mgrMap, err := cephmgr.New(cluster.Ceph).Dump(ctx)

@@ -103,7 +103,7 @@ func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, 
 	}
 
 	request := budget.Request{Holder: "the mgr failover", Daemons: []string{namePrefix + mgrs.Active}}
-	answer, err := w.Budget(ctx, cl, cluster.Ceph).AskMgrs(ctx, []string{mgrs.Active, mgrs.Standbys[0].Name}, request)
+	answer, err := w.Budget(ctx, cluster).AskMgrs(ctx, []string{mgrs.Active, mgrs.Standbys[0].Name}, request)
 	if err != nil {
 		return probe, err
 	}

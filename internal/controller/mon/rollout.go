@@ -41,7 +41,7 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 			}
 
 			request.AcceptOutage = observed.outageUnavoidable(cl, strings.TrimPrefix(request.Daemons[0], namePrefix))
-			return c.Budget(ctx, cl, observed.Stored.Ceph).AskMons(ctx, request)
+			return c.Budget(ctx, observed.Stored).AskMons(ctx, request)
 		},
 		Up: func(context.Context) (map[string]bool, error) { return up, nil },
 	}
@@ -144,8 +144,7 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 // observeBudget sets observed.Evictions, the update of the PDB. If the planner's next step stops a mon that is in quorum, it also
 // asks the disruption budget for permission, and sets observed.StopAnswer.
 func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
-	stopBudget := c.Budget(ctx, cl, observed.Stored.Ceph)
-	stopBudget.UnguardedByDefault = !observed.Stored.SafeDefaults
+	stopBudget := c.Budget(ctx, observed.Stored)
 
 	inQuorum := map[string]bool{}
 	var unjoined []string

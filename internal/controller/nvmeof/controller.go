@@ -270,7 +270,7 @@ func (c controller) observeDaemons(ctx context.Context, observed *state, cluster
 				deployments = append(deployments, nameOf(id))
 			}
 			request.Daemons = []string{budget.Gateway(nameOf(request.Daemons[0]))} // they restart one at a time
-			return c.reader.Budget(ctx, cluster.Object, cluster.Ceph).AskGateways(ctx, groupOf(observed.gw), deployments, request)
+			return c.reader.Budget(ctx, cluster).AskGateways(ctx, groupOf(observed.gw), deployments, request)
 		},
 	})
 	if err != nil {

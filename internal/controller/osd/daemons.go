@@ -180,7 +180,7 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	observed.holdMovesWithoutRoom(ctx, cluster)
 
 	observed.Soak = cluster.Settings.RolloutSoak
-	err = c.observeRollout(ctx, cl, cluster.Ceph, &observed)
+	err = c.observeRollout(ctx, cl, cluster, &observed)
 	return observed, err
 }
 

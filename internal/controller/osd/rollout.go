@@ -9,6 +9,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
@@ -22,7 +23,8 @@ import (
 )
 
 // observeRollout sets observed.Rollout, which determines the Deployments that are created or updated next.
-func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *DaemonObserved) error {
+func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *DaemonObserved) error {
+	commander := cluster.Ceph
 	daemons, err := observed.rolloutDaemons(ctx, commander)
 	if err != nil {
 		return err
@@ -44,7 +46,7 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 		},
 		MayStop: func(ctx context.Context, request budget.Request) (_ budget.Answer, err error) {
 			if state == nil {
-				if state, err = c.Budget(ctx, cl, commander).OSDs(ctx); err != nil {
+				if state, err = c.Budget(ctx, cluster).OSDs(ctx); err != nil {
 					return budget.Answer{}, err
 				}
 			}

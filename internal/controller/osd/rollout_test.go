@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -48,7 +49,8 @@ func planRollout(t *testing.T, cl *cephv1.CephCluster, commander ceph.Commander,
 		t.Fatal(err)
 	}
 	c := &Daemons{Cache: store.Client(), Live: store.Client()}
-	if err := c.observeRollout(kit.WithRequest(t.Context(), kit.Request{Now: observed.Now}), cl, commander, &observed); err != nil {
+	cluster := access.Cluster{Object: cl, Ceph: commander}
+	if err := c.observeRollout(kit.WithRequest(t.Context(), kit.Request{Now: observed.Now}), cl, cluster, &observed); err != nil {
 		t.Fatal(err)
 	}
 	return c.Plan(cl, observed)

@@ -202,9 +202,7 @@ func (c *Controller) noEvictions(ctx context.Context, cl *cephv1.CephCluster) (k
 	if err != nil {
 		return kit.Plan{}, err
 	}
-	disruptions := c.Budget(ctx, cl, nil)
-	disruptions.UnguardedByDefault = !cluster.SafeDefaults
-	return disruptions.NoEvictions(ctx)
+	return c.Budget(ctx, cluster).NoEvictions(ctx)
 }
 
 // checkKeys returns Observed.KeyRefusal.
@@ -213,12 +211,13 @@ func (c *Controller) checkKeys(ctx context.Context, cl *cephv1.CephCluster) (*ki
 	if err != nil {
 		return nil, err
 	}
-	return c.Budget(ctx, cl, cluster.Ceph).KeyRefusal(ctx), nil
+	return c.Budget(ctx, cluster).KeyRefusal(ctx), nil
 }
 
 // readWorkInFlight returns Observed.InFlight.
 func (c *Controller) readWorkInFlight(ctx context.Context, cl *cephv1.CephCluster) ([]string, error) {
-	grants, err := c.Budget(ctx, cl, nil).Grants(ctx)
+	// The grants are in Kubernetes, so the cluster need not be opened.
+	grants, err := c.Budget(ctx, access.Cluster{Object: cl}).Grants(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -151,7 +151,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (obser
 		err = observed.readPods(ctx, c.Live)
 	}
 	if err == nil {
-		observed.askBudgetAboutGateways(ctx, c.Budget(ctx, cl, observed.cluster.Ceph))
+		observed.askBudgetAboutGateways(ctx, c.Budget(ctx, observed.cluster))
 	}
 
 	// Mons that do not answer are a reason to wait, and no failure of this controller.

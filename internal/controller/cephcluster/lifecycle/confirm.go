@@ -45,7 +45,7 @@ func (c *Controller) confirmKeysOpenOSDs(ctx context.Context, cl *cephv1.CephClu
 	if err != nil {
 		return nil, nil //nolint:nilerr // see above
 	}
-	inDoubt, err := c.Budget(ctx, cl, cluster.Ceph).KeysInDoubt(ctx)
+	inDoubt, err := c.Budget(ctx, cluster).KeysInDoubt(ctx)
 	if ceph.Unreachable(err) {
 		return nil, nil
 	}

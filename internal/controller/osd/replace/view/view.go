@@ -155,7 +155,7 @@ func read(ctx context.Context, reader access.Reader, cl *cephv1.CephCluster, liv
 		return nil, err
 	}
 	snapshot.Settings = snapshot.Cluster.Settings
-	snapshot.Budget = reader.Budget(ctx, cl, snapshot.Cluster.Ceph)
+	snapshot.Budget = reader.Budget(ctx, snapshot.Cluster)
 
 	cachedCtx := AllowCache(ctx)
 	snapshot.PodInputs, err = rollout.ForNewOSDs(cachedCtx, reader.Cache, snapshot.Cluster.Pods)
