@@ -33,6 +33,27 @@ type Peer struct {
 // String returns "<filesystem>@<site>".
 func (p Peer) String() string { return p.Filesystem + "@" + p.Site }
 
+// Peers returns the filesystem's peers by UUID. There are none unless mirroring is enabled.
+func (f Filesystem) Peers() map[string]Peer {
+	all := map[string]Peer{}
+	if f.Mirror == nil {
+		return all
+	}
+	for uuid, peer := range f.Mirror.Peers {
+		all[uuid] = peer.Remote
+	}
+	return all
+}
+
+// PeerNames returns the sorted names of the filesystem's peers.
+func (f Filesystem) PeerNames() (names []string) {
+	for _, peer := range f.Peers() {
+		names = append(names, peer.String())
+	}
+	slices.Sort(names)
+	return names
+}
+
 // Token lets another cluster write to a filesystem.
 type Token struct {
 	FSID       string      `json:"fsid"`

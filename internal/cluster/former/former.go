@@ -121,7 +121,7 @@ func Identify(obj client.Object) (Operator, bool) {
 		operator.Running = ptr.Deref(obj.Spec.Replicas, 1)+obj.Status.Replicas+ptr.Deref(obj.Status.TerminatingReplicas, 0) > 0
 	case *corev1.Pod:
 		pod = obj.Spec
-		operator.Running = obj.Status.Phase != corev1.PodSucceeded && obj.Status.Phase != corev1.PodFailed
+		operator.Running = !kube.PodEnded(obj)
 	}
 
 	operator.ServiceAccount = cmp.Or(pod.ServiceAccountName, "default")

@@ -165,7 +165,7 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 }
 
 // observeLoss sets Instance and LossWait.
-func (c namespaceController) observeLoss(ctx context.Context, obj *radosNamespace, cluster access.Cluster, observed *namespaceState) error {
+func (c namespaceController) observeLoss(ctx context.Context, obj *radosNamespace, cluster access.Cluster, observed *namespaceState) (err error) {
 	poolID := observed.Detail.ID
 	if observed.Exists {
 		observed.Instance = loss.Instance(obj, poolID)
@@ -173,18 +173,11 @@ func (c namespaceController) observeLoss(ctx context.Context, obj *radosNamespac
 	}
 
 	// Rook gives this kind no observedGeneration, so only the phase shows that it has created the namespace.
-	observed.Instance = obj.Status.Info[loss.InfoInstance]
 	wasReady := obj.Status.Phase == cephv1.ConditionReady && obj.Status.Info[blocknames.InfoClusterID] != ""
-	if observed.Instance == "" && wasReady && poolID != 0 {
-		observed.Instance = loss.FormerInstance(poolID)
-	}
+	observed.Instance = loss.RecordedInstance(obj.Status.Info, wasReady, poolID)
 
 	lost := loss.OfInstance("RADOS namespace "+observed.At.String(), observed.Instance, poolID)
-	if len(lost) == 0 {
-		return nil
-	}
-	affected, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.RadosNamespace(observed.At.Pool, observed.At.Namespace))
-	observed.LossWait = lost.Wait(obj, affected.Blockers())
+	observed.LossWait, err = child.ReportLoss(ctx, c.reader, cluster, obj, lost, consumers.RadosNamespace(observed.At.Pool, observed.At.Namespace))
 	return err
 }
 

@@ -73,10 +73,10 @@ func (poolController) New() *cephv1.CephBlockPool { return &cephv1.CephBlockPool
 func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, cluster access.Cluster) (observed poolState, err error) {
 	desired := desiredPool(obj)
 	deleting := obj.DeletionTimestamp != nil
-	if observed.State, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, desired); err != nil {
+	observed.State, err = pools.ObserveForPlan(ctx, cluster.Ceph, cluster.Object, cluster.Pods.CephVersion, desired)
+	if err != nil {
 		return observed, err
 	}
-	observed.AddStatus(ctx, cluster.Object, cluster.Pods.CephVersion)
 	current, exists := observed.Pool(desired.Name)
 	if observed.OtherOwner, err = c.otherUser(ctx, obj, current); err != nil {
 		return observed, err

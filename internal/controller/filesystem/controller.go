@@ -120,10 +120,10 @@ func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesys
 	if err := observed.readMap(ctx, filesystem, cluster); err != nil {
 		return observed, err
 	}
-	if observed.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, desiredPools(filesystem)...); err != nil {
+	observed.pools, err = pools.ObserveForPlan(ctx, cluster.Ceph, cluster.Object, cluster.Pods.CephVersion, desiredPools(filesystem)...)
+	if err != nil {
 		return observed, err
 	}
-	observed.pools.AddStatus(ctx, cluster.Object, cluster.Pods.CephVersion)
 
 	if observed.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
 		return observed, err

@@ -46,7 +46,7 @@ func (c *groupController) readContents(ctx context.Context, obj *group, cluster 
 		return err
 	}
 
-	if observed.parent != nil && len(observed.subvolumes) > 0 && len(peersOf(observed.fs)) > 0 {
+	if observed.parent != nil && len(observed.subvolumes) > 0 && len(observed.fs.Peers()) > 0 {
 		all, err := fs.StoredDirectories(ctx, cluster.Objects, observed.parent.MetadataPoolName())
 		if err != nil {
 			return err

@@ -37,13 +37,9 @@ func (c *controller) reportLostStorage(ctx context.Context, filesystem *cephv1.C
 	for _, desired := range desiredPools(filesystem) {
 		lost = append(lost, observed.pools.Lost(desired.Name, pools.Evidence{})...)
 	}
-	if len(lost) == 0 {
-		return nil, nil
-	}
 
 	// A volume need not name the pool that holds its files, so a lost pool affects all volumes of the filesystem.
-	affected, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.Filesystem(filesystem.Name))
-	return lost.Wait(filesystem, affected.Blockers()), err
+	return child.ReportLoss(ctx, c.reader, cluster, filesystem, lost, consumers.Filesystem(filesystem.Name))
 }
 
 // observeDefaultGroup sets the fields of observed that describe the default subvolume group.
@@ -79,15 +75,8 @@ func (c *controller) observeDefaultGroup(ctx context.Context, filesystem *cephv1
 
 // reportLostGroup returns the report for a group that its serving filesystem does not have, or nil if the group may be created.
 func (c *groupController) reportLostGroup(ctx context.Context, obj *group, cluster access.Cluster, metadataPool int) (*kit.Wait, error) {
-	instance := obj.Status.Info[loss.InfoInstance]
-	if instance == "" && obj.Status.ObservedGeneration > 0 {
-		instance = loss.FormerInstance(metadataPool)
-	}
-
+	wasReady := obj.Status.ObservedGeneration > 0
+	instance := loss.RecordedInstance(obj.Status.Info, wasReady, metadataPool)
 	lost := loss.OfInstance("subvolume group "+obj.GroupName(), instance, metadataPool)
-	if len(lost) == 0 {
-		return nil, nil
-	}
-	affected, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.Group(obj.Spec.FilesystemName, obj.GroupName()))
-	return lost.Wait(obj, affected.Blockers()), err
+	return child.ReportLoss(ctx, c.reader, cluster, obj, lost, consumers.Group(obj.Spec.FilesystemName, obj.GroupName()))
 }

@@ -298,7 +298,7 @@ func (s *mirrorState) awaitLastCopy(filesystem *cephv1.CephFilesystem) *kit.Wait
 	}
 
 	lags := false
-	for uuid := range peersOf(s.fs) {
+	for uuid := range s.fs.Peers() {
 		for _, dir := range s.directories {
 			lags = lags || s.progress[uuid][dir].LastSynced.Time().Before(filesystem.DeletionTimestamp.Time)
 		}
@@ -341,7 +341,7 @@ func (s *mirrorState) planDisable(filesystem *cephv1.CephFilesystem) kit.Plan {
 		return plan
 	}
 
-	if remaining := peerNames(s.fs); len(remaining) > 0 {
+	if remaining := s.fs.PeerNames(); len(remaining) > 0 {
 		return kit.Plan{Wait: child.Blocked(ReasonManualPeers,
 			"spec.mirroring.enabled: disabling would drop peers that were added by hand: "+kit.Few(remaining),
 			"turn it on again to keep them, or remove them with `ceph fs snapshot mirror peer_remove`; they keep their copies, but get no newer ones")}

@@ -19,7 +19,7 @@ const checkDaemonHint = "read the log of Deployment " + mirrorApp + "; if the pe
 
 // healthCondition returns MirroringHealthy, which judges the copy of each directory at each peer.
 func (s *mirrorState) healthCondition(checkDisabled bool) kit.Condition {
-	peers := peersOf(s.fs)
+	peers := s.fs.Peers()
 	switch {
 	case len(peers) == 0 && len(s.directories) == 0:
 		// The filesystem only receives, and only the sender knows the age of the copies. The condition is removed.

@@ -69,26 +69,6 @@ type declaredPeer struct {
 	missing bool
 }
 
-// peersOf returns the peers in the FS map by UUID.
-func peersOf(filesystem *fs.Filesystem) map[string]fs.Peer {
-	all := map[string]fs.Peer{}
-	if filesystem.Mirror == nil {
-		return all
-	}
-	for uuid, peer := range filesystem.Mirror.Peers {
-		all[uuid] = peer.Remote
-	}
-	return all
-}
-
-func peerNames(f *fs.Filesystem) (names []string) {
-	for _, p := range peersOf(f) {
-		names = append(names, p.String())
-	}
-	slices.Sort(names)
-	return names
-}
-
 // readToken reads the token in a Secret. A missing or malformed token is no error, but the result's problem.
 func readToken(ctx context.Context, from client.Reader, namespace, name string) (declaredPeer, error) {
 	var peer declaredPeer
@@ -185,7 +165,7 @@ func (s *mirrorState) planToken(filesystem *cephv1.CephFilesystem, cluster acces
 // planPeers adds, updates and removes peers, and sets next.Peers to those that the record is to have.
 func (s *mirrorState) planPeers(filesystem *cephv1.CephFilesystem, next *mirrorSettings) (plan kit.Plan) {
 	uuids := map[fs.Peer]string{}
-	for uuid, peer := range peersOf(s.fs) {
+	for uuid, peer := range s.fs.Peers() {
 		uuids[peer] = uuid
 	}
 
@@ -222,7 +202,7 @@ func (s *mirrorState) planPeers(filesystem *cephv1.CephFilesystem, next *mirrorS
 
 // planPeerRemovals removes the peers that came from the spec and are not in keep.
 func (s *mirrorState) planPeerRemovals(filesystem *cephv1.CephFilesystem, keep []fs.Peer) (removals []kit.Action) {
-	have := peersOf(s.fs)
+	have := s.fs.Peers()
 	for _, uuid := range slices.Sorted(maps.Keys(have)) {
 		peer := have[uuid]
 		addedByHand := !slices.Contains(s.record.Peers, peer)

@@ -110,7 +110,7 @@ func (s *mirrorState) snapshotScheduleStatus(old *cephv1.FilesystemSnapshotSched
 
 // syncBlocker returns why snapshots do not reach the peers, or nil.
 func (s *mirrorState) syncBlocker() *kit.Wait {
-	if len(peersOf(s.fs)) == 0 {
+	if len(s.fs.Peers()) == 0 {
 		return nil // the filesystem only receives snapshots
 	}
 	if len(s.directories) == 0 {
@@ -130,7 +130,7 @@ func (s *mirrorState) syncBlocker() *kit.Wait {
 // failedDirectories returns "directory: cause" for each directory and peer whose sync has failed, sorted.
 func (s *mirrorState) failedDirectories() []string {
 	var failed []string
-	for peer := range peersOf(s.fs) {
+	for peer := range s.fs.Peers() {
 		for _, dir := range s.directories {
 			progress := s.progress[peer][dir]
 			if progress.State == "failed" {
@@ -144,7 +144,7 @@ func (s *mirrorState) failedDirectories() []string {
 
 // directoryStatus returns one entry for each shown directory and peer.
 func (s *mirrorState) directoryStatus() []cephv1.MirroredDirectoryStatus {
-	peers := slices.Sorted(maps.Keys(peersOf(s.fs)))
+	peers := slices.Sorted(maps.Keys(s.fs.Peers()))
 	var entries []cephv1.MirroredDirectoryStatus
 	for _, dir := range s.shownDirectories() {
 		for _, peer := range peers {

@@ -96,7 +96,7 @@ func mirrorHas(words ...string) kittest.Act {
 		}
 
 		return fmt.Sprintf("enabled=%v user=%v peers=%v keys=%d dirs=%v schedules=%v %v",
-			current.Mirror != nil, err == nil, peerNames(&current), len(connections), dirs, schedules, connections)
+			current.Mirror != nil, err == nil, current.PeerNames(), len(connections), dirs, schedules, connections)
 	}, words...)
 }
 

@@ -98,7 +98,7 @@ func (c *controller) deletionBlocker(ctx context.Context, filesystem *cephv1.Cep
 	var peers []string
 	current, err := fs.New(cluster.Ceph).Get(ctx, filesystem.Name)
 	if !filesystem.PreservedOnDelete() && err == nil {
-		peers = peerNames(&current)
+		peers = current.PeerNames()
 		found.Add("mirroring peer", peers...)
 		err = findData(ctx, filesystem, cluster, current.MDSMap, users, &found)
 	}

@@ -120,15 +120,10 @@ func (c *controller) observePool(ctx context.Context, observed *state, cluster a
 }
 
 // observeLoss sets lossWait. The pool holds all exports, and only those in the spec could be created again.
-func (c *controller) observeLoss(ctx context.Context, observed *state, cluster access.Cluster) error {
+func (c *controller) observeLoss(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
 	wasReady := observed.NFS.Status.ObservedGeneration > 0
 	lost := observed.pools.Lost(ganesha.Pool, pools.Evidence{Existed: wasReady})
-	if len(lost) == 0 {
-		return nil
-	}
-
-	affected, err := child.Consumers(c.reader, cluster).Find(ctx, observed.places()...)
-	observed.lossWait = lost.Wait(observed.NFS, affected.Blockers())
+	observed.lossWait, err = child.ReportLoss(ctx, c.reader, cluster, observed.NFS, lost, observed.places()...)
 	return err
 }
 

@@ -71,8 +71,14 @@ func Instance(obj kit.Object, poolID int) string {
 	return fmt.Sprintf("%d-%.8s", poolID, names.Hash(obj.GetAnnotations()[names.AcceptLossAnnotation]))
 }
 
-// FormerInstance stands in for the Instance of a resource that an earlier operator has made Ready without recording one.
-func FormerInstance(poolID int) string { return strconv.Itoa(poolID) + "-0" }
+// RecordedInstance returns InfoInstance of a resource's status.info, or "" if its namespace or group has never existed. wasReady
+// means that an earlier operator may have made the resource Ready without recording one. poolID is 0 if the pool is missing.
+func RecordedInstance(info map[string]string, wasReady bool, poolID int) string {
+	if info[InfoInstance] == "" && wasReady && poolID != 0 {
+		return strconv.Itoa(poolID) + "-0"
+	}
+	return info[InfoInstance]
+}
 
 // OfInstance returns the loss of a namespace or group that Ceph does not have. what names it, and instance is its InfoInstance.
 // There is no loss if it has never been in the pool with that ID: the loss of an earlier pool is reported by the pool's resource.

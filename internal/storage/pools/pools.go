@@ -93,20 +93,23 @@ type State struct {
 	External bool
 	// Releasing is set by a caller that plans while its resource is being deleted. Plan then does not undo ReleasePool.
 	Releasing bool
-	// MgrVersion selects the warnings about the autoscaler. See AddStatus.
+	// MgrVersion selects the warnings about the autoscaler. Only ObserveForPlan sets it.
 	MgrVersion release.Version
-	// Installing is true while a new cluster gets its first OSDs. See AddStatus.
+	// Installing is true while a new cluster gets its first OSDs. Only ObserveForPlan sets it.
 	Installing bool
 }
 
 // installationTime limits State.Installing, so that one disk that never arrives does not hold back the pools for good.
 const installationTime = 20 * time.Minute
 
-// AddStatus adds what Plan needs of the CephCluster's status. accepted is the cluster's Ceph version as a label.
-func (s *State) AddStatus(ctx context.Context, cl *cephv1.CephCluster, accepted string) {
-	s.MgrVersion = pods.ServedVersion(cl, accepted)
+// ObserveForPlan is Observe with what Plan needs of the CephCluster's status. accepted is the cluster's Ceph version as a label.
+func ObserveForPlan(ctx context.Context, commander ceph.Commander, cl *cephv1.CephCluster, accepted string, desired ...Desired) (State, error) {
+	state, err := Observe(ctx, commander, &cl.Spec, desired...)
+	state.MgrVersion = pods.ServedVersion(cl, accepted)
+
 	complete := cl.Status.Phase == cephv1.ConditionReady || cl.Spec.IsExternal()
-	s.Installing = !complete && kit.Now(ctx).Sub(cl.CreationTimestamp.Time) < installationTime
+	state.Installing = !complete && kit.Now(ctx).Sub(cl.CreationTimestamp.Time) < installationTime
+	return state, err
 }
 
 // ObserveLayout is Observe without Usage and UnknownParameters, and so needs no mgr.

@@ -111,14 +111,7 @@ func readSites(ctx context.Context, c ceph.Commander, filesystem fs.FS, at consu
 	}
 
 	details, err := fs.New(c).Get(ctx, filesystem.Name)
-	if err != nil || details.Mirror == nil {
-		return nil, err
-	}
-	for _, peer := range details.Mirror.Peers {
-		sites = append(sites, peer.Remote.String())
-	}
-	slices.Sort(sites)
-	return sites, nil
+	return details.PeerNames(), err
 }
 
 // directoryOf returns the directory of a subvolume in its filesystem.

@@ -105,8 +105,7 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 	s.realms = realms.Items
 
 	s.neighbors = s.findNeighbors(owner, blockPools.Items)
-	s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, s.ownPools()...)
-	s.pools.AddStatus(ctx, cluster.Object, cluster.Pods.CephVersion)
+	s.pools, err = pools.ObserveForPlan(ctx, cluster.Ceph, cluster.Object, cluster.Pods.CephVersion, s.ownPools()...)
 	s.pools.Releasing = !owner.GetDeletionTimestamp().IsZero()
 	return err
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
 // This file deletes a store, and has the steps that the deletion of a zone or a realm shares with it. Once nothing blocks the
@@ -70,9 +71,8 @@ func boundClaims(ctx context.Context, live client.Reader, store *cephv1.CephObje
 		if err := kube.CheckReadable(ctx, &bucket); err != nil {
 			return nil, err // it may be in this store
 		}
-		additionalState := bucket.Spec.AdditionalState
 		ref := bucket.Spec.ClaimRef
-		if ref != nil && additionalState["objectStoreName"] == store.Name && additionalState["objectStoreNamespace"] == store.Namespace {
+		if ref != nil && objectstore.BindingOf(&bucket).Store == client.ObjectKeyFromObject(store) {
 			claims = append(claims, ref.Namespace+"/"+ref.Name)
 		}
 	}
@@ -125,9 +125,7 @@ type contents struct {
 
 // gatewaysStopped reports whether the Deployment is gone and none of its pods can still run.
 func (s state) gatewaysStopped() bool {
-	return s.deployment == nil && !slices.ContainsFunc(s.pods, func(pod corev1.Pod) bool {
-		return pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded
-	})
+	return s.deployment == nil && !slices.ContainsFunc(s.pods, func(pod corev1.Pod) bool { return !kube.PodEnded(&pod) })
 }
 
 // listBuckets returns a sample of the buckets that are listed at root.
