@@ -66,6 +66,11 @@ const (
 	// +on=pool, RADOS namespace, filesystem and other resources with data +setBy=user +see=operations/lost-storage.md#accept-the-loss
 	AcceptLossAnnotation = Prefix + "accept-loss"
 
+	// DeleteInAllZonesAnnotation lets the deletion of a resource in a secondary zone go ahead, if it is "true". It takes effect
+	// in every zone of the realm.
+	// +on=object user, account, topic and notification +setBy=user +see=reference/deletion.md#secondary-zones
+	DeleteInAllZonesAnnotation = Prefix + "delete-in-all-zones"
+
 	// SkipCleanupAnnotation lists permanently lost hosts, separated by commas, to exclude from cleanup. Their data is
 	// left in place.
 	// +on=CephCluster +setBy=user

@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Internal RGW users, named as in Rook. No resource may claim them.
@@ -41,6 +42,9 @@ const (
 	ReasonNoAdminAPI  = "AdminAPIDisabled"
 	ReasonUnreachable = "GatewayUnreachable"
 )
+
+// ReasonSharedWithZones is the reason of the wait that AwaitIntent returns.
+const ReasonSharedWithZones = "SharedWithOtherZones"
 
 const retryAfter = 5 * time.Second
 
@@ -92,6 +96,8 @@ type Connection struct {
 	// advertised name that is signed by one of them or by a system CA.
 	Trust              string
 	InsecureSkipVerify bool
+	// Secondary means that the store serves a CephObjectZone that is not the master of its realm.
+	Secondary bool
 	// LeavesRealm means that the store is being deleted, and is the last one of a secondary zone.
 	LeavesRealm bool
 }
@@ -108,6 +114,9 @@ func (c Connection) Data() map[string][]byte {
 	if c.InsecureSkipVerify {
 		data["insecureSkipVerify"] = []byte("true")
 	}
+	if c.Secondary {
+		data["secondary"] = []byte("true")
+	}
 	if c.LeavesRealm {
 		data["leavesRealm"] = []byte("true")
 	}
@@ -122,6 +131,7 @@ func ParseConnection(data map[string][]byte) Connection {
 		SecretKey:          ceph.NewSecret(string(data["secretKey"])),
 		Trust:              string(data["ca.crt"]),
 		InsecureSkipVerify: string(data["insecureSkipVerify"]) == "true",
+		Secondary:          string(data["secondary"]) == "true",
 		LeavesRealm:        string(data["leavesRealm"]) == "true",
 	}
 }
@@ -143,16 +153,39 @@ type Store struct {
 // LeavesRealm reports whether the store is the last one of a secondary zone, and is being deleted.
 func (s *Store) LeavesRealm() bool { return s.connection.LeavesRealm }
 
-// NeedsNoCleanup reports whether deleted users, accounts and topics are to be left in the store. That is so if its cluster is
-// nil or is being deleted with all data. It is also so if the store leaves its realm, whose other zones would lose them too.
-func (s *Store) NeedsNoCleanup(cluster *cephv1.CephCluster) bool {
-	if s.Object.Spec.IsExternal() {
+// NeedsNoCleanup reports whether what a deleted user, account, topic or notification has in the store is to be left there. That
+// is so if the store's cluster is nil or is being deleted with all data. It is also so if the store leaves its realm, unless
+// obj is meant to go in the other zones too.
+func (s *Store) NeedsNoCleanup(obj kit.Object, cluster *cephv1.CephCluster) bool {
+	switch {
+	case s.Object.Spec.IsExternal():
 		return false
-	}
-	if cluster == nil || s.LeavesRealm() {
+	case cluster == nil:
 		return true
+	case s.LeavesRealm():
+		return !goesInAllZones(obj)
 	}
 	return !cluster.DeletionTimestamp.IsZero() && cluster.Spec.CleanupPolicy.HasDataDirCleanPolicy()
+}
+
+// AwaitIntent returns the wait of a deleted user, account, topic or notification in a secondary zone, or nil.
+//
+// The deletion would reach every zone. It may also be the first step in removing this site, and no delay tells the two apart,
+// because a prune can take any time. So it waits until the store leaves its realm, or obj says that all zones are meant.
+func (s *Store) AwaitIntent(obj kit.Object) *kit.Wait {
+	if !s.connection.Secondary || goesInAllZones(obj) {
+		return nil
+	}
+	return &kit.Wait{
+		Reason: ReasonSharedWithZones, Blocked: true, BlocksDeletion: true, For: 10 * time.Second,
+		Message: "it still works, because its deletion would reach every zone of the realm, and not only zone " + s.Object.Spec.Zone.Name,
+		Hint: "to delete it in all zones, annotate it with " + names.DeleteInAllZonesAnnotation + "=true; " +
+			"to remove only this site, delete the zone's stores too",
+	}
+}
+
+func goesInAllZones(obj kit.Object) bool {
+	return obj.GetAnnotations()[names.DeleteInAllZonesAnnotation] == "true"
 }
 
 // Opener opens stores and keeps their HTTP connections. Controllers share one.

@@ -32,6 +32,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
@@ -227,6 +228,29 @@ func Reachable(reachable bool) kittest.Act {
 		}
 		return nil
 	})
+}
+
+// BecomeSecondary publishes what the store's controller does in a secondary zone.
+func BecomeSecondary() kittest.Act {
+	return editConnection(func(c *objectstore.Connection) { c.Secondary = true })
+}
+
+// LeaveRealm publishes what the store's controller does once the last store of a secondary zone is deleted.
+func LeaveRealm() kittest.Act {
+	return editConnection(func(c *objectstore.Connection) { c.LeavesRealm = true })
+}
+
+func editConnection(edit func(*objectstore.Connection)) kittest.Act {
+	return childtest.Edit(Secret(childtest.Namespace, objectstore.SecretName(StoreName)), func(secret *corev1.Secret) {
+		connection := objectstore.ParseConnection(secret.Data)
+		edit(&connection)
+		secret.Data = connection.Data()
+	})
+}
+
+// DeleteInAllZones gives a resource the annotation that lets its deletion reach the other zones.
+func DeleteInAllZones(obj kit.Object) kittest.Act {
+	return Patch(obj, "metadata: {annotations: {"+names.DeleteInAllZonesAnnotation+`: "true"}}`)
 }
 
 // Untouched verifies that the controllers have sent only GET requests so far.

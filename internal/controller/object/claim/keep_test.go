@@ -260,28 +260,19 @@ func TestExpiryHasGuards(t *testing.T) {
 		return call(asAdmin, "PUT /admin/user?key&access-key=NEW&secret-key=s&uid="+bucket.Owner).Do(ctx, f.World)
 	})
 
-	leave := objectstoretest.Do("the store leaves its realm", func(ctx context.Context, f *objectstoretest.Fixture) error {
-		store := objectstoretest.Store()
-		connection := &corev1.Secret{Namespace: store.Namespace, Name: objectstore.SecretName(store.Name)}
-		if err := f.World.Env.Client.Get(ctx, client.ObjectKeyFromObject(connection), connection); err != nil {
-			return err
-		}
-		connection.Data["leavesRealm"] = []byte("true")
-		return f.World.Env.Client.Update(ctx, connection)
-	})
-
 	for name, c := range map[string]struct {
 		before []kittest.Act
 		want   kittest.Act
 	}{
-		"a claim names the bucket":  {[]kittest.Act{create(moved)}, recordReports(kit.ReasonHasDependents, "other/app")},
-		"the claim is back, broken": {[]kittest.Act{create(withoutClass)}, recordReports(kit.ReasonHasDependents, "team/app")},
-		"a grant uses the bucket":   {[]kittest.Act{create(newClaim("guest", "photos", ""))}, recordReports(kit.ReasonHasDependents, "team/guest")},
-		"the user has a key again":  {[]kittest.Act{newKey}, recordReports(ReasonKeyInUse)},
-		"the policy is Retain":      {[]kittest.Act{retainKept()}, nothingIsKept()},
-		"the store is gone":         {[]kittest.Act{remove(objectstoretest.Store())}, nothingIsKept()},
-		"the zone is leaving":       {[]kittest.Act{leave}, nothingIsKept()},
-		"the bucket was relinked":   {[]kittest.Act{call(asAdmin, addAnn), call(asAdmin, "PUT /admin/bucket?bucket=photos&uid=ann")}, nothingIsKept()},
+		"a claim names the bucket":    {[]kittest.Act{create(moved)}, recordReports(kit.ReasonHasDependents, "other/app")},
+		"the claim is back, broken":   {[]kittest.Act{create(withoutClass)}, recordReports(kit.ReasonHasDependents, "team/app")},
+		"a grant uses the bucket":     {[]kittest.Act{create(newClaim("guest", "photos", ""))}, recordReports(kit.ReasonHasDependents, "team/guest")},
+		"a broken grant waits for it": {[]kittest.Act{create(brokenGuest)}, recordReports(kit.ReasonHasDependents, "team/guest")},
+		"the user has a key again":    {[]kittest.Act{newKey}, recordReports(ReasonKeyInUse)},
+		"the policy is Retain":        {[]kittest.Act{retainKept()}, nothingIsKept()},
+		"the store is gone":           {[]kittest.Act{remove(objectstoretest.Store())}, nothingIsKept()},
+		"the zone is leaving":         {[]kittest.Act{objectstoretest.LeaveRealm()}, nothingIsKept()},
+		"the bucket was relinked":     {[]kittest.Act{call(asAdmin, addAnn), call(asAdmin, "PUT /admin/bucket?bucket=photos&uid=ann")}, nothingIsKept()},
 		"the name was used again": {[]kittest.Act{
 			call(asAdmin, "DELETE /admin/bucket?bucket=photos&purge-objects=true"),
 			create(moved),

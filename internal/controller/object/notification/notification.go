@@ -121,6 +121,8 @@ type target struct {
 	// bucket is nil if it is gone, or if err is set.
 	bucket *bucket
 	err    error
+	// zonesWait holds a deletion of the notification that would reach other zones.
+	zonesWait *kit.Wait
 }
 
 // claimed reports whether the bucket should have the notification: a claim with the label names it and, if the bucket could be
@@ -190,9 +192,10 @@ func (c *notifications) observeBuckets(ctx context.Context, notification *cephv1
 		target.err = down[target.store]
 		if target.err == nil {
 			removal := !target.claimed() || !notification.DeletionTimestamp.IsZero()
-			store, target.err = openStore(ctx, c.reader, c.stores, target.store, removal)
+			store, target.err = openStore(ctx, c.reader, c.stores, notification, target.store, removal)
 		}
 		if store != nil {
+			target.zonesWait = store.AwaitIntent(notification)
 			target.bucket, target.err = readBucket(ctx, store, path.Base(id), notification.Name)
 		}
 
@@ -336,10 +339,12 @@ func (s state) plan(notification *cephv1.CephBucketNotification, attach func(*bu
 			for _, change := range attach(target.bucket) {
 				changes = append(changes, inStore{change, target.store})
 			}
-		case s.hasOwnEntry(target):
-			changes = append(changes, inStore{target.bucket.removeFirst(), target.store})
-		default:
+		case !s.hasOwnEntry(target):
 			continue // the bucket has nothing left to remove, so it is dropped from the annotation
+		case attach == nil && target.zonesWait != nil:
+			plan.Await(target.zonesWait)
+		default:
+			changes = append(changes, inStore{target.bucket.removeFirst(), target.store})
 		}
 		if fits {
 			recorded = append(recorded, id)

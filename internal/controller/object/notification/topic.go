@@ -148,6 +148,8 @@ type topicState struct {
 	secrets []cephv1.SecretReference
 	// invalid is a terminal error about the spec or its Secrets.
 	invalid error
+	// zonesWait holds a deletion that would reach other zones.
+	zonesWait *kit.Wait
 }
 
 // New implements child.Controller.
@@ -175,7 +177,7 @@ func (c *topics) Observe(ctx context.Context, resource *cephv1.CephBucketTopic, 
 		}
 	}
 
-	store, err := openStore(ctx, c.reader, c.stores, storeOf(resource), deleting)
+	store, err := openStore(ctx, c.reader, c.stores, resource, storeOf(resource), deleting)
 	switch {
 	case objectstore.NotFound(err):
 		return observed, kit.Waiting(*child.Blocked(objectstore.ReasonNotFound,
@@ -192,6 +194,7 @@ func (c *topics) Observe(ctx context.Context, resource *cephv1.CephBucketTopic, 
 		return observed, notAllowed
 	}
 
+	observed.zonesWait = store.AwaitIntent(resource)
 	observed.have, err = readTopic(ctx, store, resource.Name)
 	if observed.have != nil {
 		observed.conflict, err = c.findConflict(ctx, resource, observed.have)
@@ -205,8 +208,10 @@ func (c *topics) Observe(ctx context.Context, resource *cephv1.CephBucketTopic, 
 	return observed, err
 }
 
-// openStore opens a store. For a removal, it returns nil if the store is gone or is being destroyed.
-func openStore(ctx context.Context, reader access.Reader, stores *objectstore.Opener, key kit.Key, removal bool) (*objectstore.Store, error) {
+// openStore opens a store for a topic or notification. For a removal, it returns nil if the store is gone or needs no cleanup.
+func openStore(
+	ctx context.Context, reader access.Reader, stores *objectstore.Opener, obj kit.Object, key kit.Key, removal bool,
+) (*objectstore.Store, error) {
 	store, err := stores.Open(ctx, key)
 	if removal && objectstore.NotFound(err) {
 		return nil, nil
@@ -219,7 +224,7 @@ func openStore(ctx context.Context, reader access.Reader, stores *objectstore.Op
 	if err != nil {
 		return nil, err
 	}
-	if store.NeedsNoCleanup(cluster) {
+	if store.NeedsNoCleanup(obj, cluster) {
 		return nil, nil
 	}
 	return store, nil
@@ -335,14 +340,19 @@ func (c *topics) writeIfUnchanged(
 }
 
 // Teardown implements child.Controller.
-func (c *topics) Teardown(resource *cephv1.CephBucketTopic, _ access.Cluster, observed topicState) (plan kit.Plan) {
-	if observed.have != nil && observed.conflict == "" {
-		plan.Do = append(plan.Do, c.writeIfUnchanged(resource, observed.have, "deleting", func(ctx context.Context, api *sns.Client) error {
-			_, err := api.DeleteTopic(ctx, &sns.DeleteTopicInput{TopicArn: &observed.have.arn})
-			return err
-		}))
+func (c *topics) Teardown(resource *cephv1.CephBucketTopic, _ access.Cluster, observed topicState) kit.Plan {
+	if observed.have == nil || observed.conflict != "" {
+		return kit.Plan{}
 	}
-	return plan
+	if observed.zonesWait != nil {
+		return kit.Plan{Wait: observed.zonesWait}
+	}
+
+	remove := c.writeIfUnchanged(resource, observed.have, "deleting", func(ctx context.Context, api *sns.Client) error {
+		_, err := api.DeleteTopic(ctx, &sns.DeleteTopicInput{TopicArn: &observed.have.arn})
+		return err
+	})
+	return kit.Plan{Do: []kit.Action{remove}}
 }
 
 // Do implements child.Doer.

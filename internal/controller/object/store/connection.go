@@ -102,6 +102,7 @@ func (s state) connectionSecret(trust string, service *corev1.Service, settled b
 	connection.URL = s.connectionEndpoint(service, settled).URL()
 	connection.Trust = trust
 	connection.InsecureSkipVerify = s.Config.Connection.InsecureSkipVerify
+	connection.Secondary = s.secondary()
 	connection.LeavesRealm = s.leavesRealm
 	return []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), connection.Data())}
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -116,19 +117,23 @@ func TestZoneWaitsAfterItsStoreWasForced(t *testing.T) {
 // remove them.
 func TestLeavingStoreNeedsNoCleanup(t *testing.T) {
 	f, _, store := runningSecondary(t)
+	user := &cephv1.CephObjectStoreUser{ObjectMeta: named("ann"), Spec: cephv1.ObjectStoreUserSpec{Store: store.Name}}
 	needsNoCleanup := func(want bool) kittest.Act {
 		return do("open the store", func(ctx context.Context, f *fixture) error {
 			opener := &objectstore.Opener{Cache: f.Client, Live: f.Client}
 			opened, err := opener.Open(ctx, kit.Key{Namespace: store.Namespace, Name: store.Name})
-			if err == nil && opened.NeedsNoCleanup(&cephv1.CephCluster{}) != want {
+			if err == nil && opened.NeedsNoCleanup(user, &cephv1.CephCluster{}) != want {
 				return fmt.Errorf("NeedsNoCleanup = %t, want %t", !want, want)
+			}
+			if err == nil && opened.AwaitIntent(user) == nil {
+				return errors.New("AwaitIntent = nil, want a wait in a secondary zone")
 			}
 			return err
 		})
 	}
 
 	f.play(
-		childtest.Create(&cephv1.CephObjectStoreUser{ObjectMeta: named("ann"), Spec: cephv1.ObjectStoreUserSpec{Store: store.Name}}),
+		childtest.Create(user),
 		needsNoCleanup(false),
 		childtest.Delete(store),
 		childtest.Expect(store, blocked, kit.ReasonHasDependents, "ann"),

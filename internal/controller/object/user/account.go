@@ -324,6 +324,8 @@ func (accounts) Teardown(_ *cephv1.CephObjectStoreAccount, _ access.Cluster, obs
 	case observed.heir != nil:
 		message := "waiting for " + kit.Name(observed.heir) + " to take over the account"
 		return kit.Plan{Wait: &kit.Wait{Reason: kit.ReasonInProgress, Message: message, For: 2 * time.Second}}
+	case observed.zonesWait != nil:
+		return kit.Plan{Wait: observed.zonesWait}
 	case observed.purgeSite != nil:
 		return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(observed.purgeSite.Command("account rm", "--account-id="+observed.account.ID, "--purge-data"))}}
 	case len(observed.buckets) > 0:

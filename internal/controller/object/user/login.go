@@ -98,7 +98,7 @@ func (b base[T]) open(ctx context.Context, obj T, cluster access.Cluster) (*obje
 	if err != nil {
 		return store, err
 	}
-	if key.Namespace == child.ClusterNamespace(obj) && store.NeedsNoCleanup(cluster.Object) {
+	if key.Namespace == child.ClusterNamespace(obj) && store.NeedsNoCleanup(obj, cluster.Object) {
 		return nil, nil
 	}
 	return store, nil
@@ -111,11 +111,13 @@ type login struct {
 	secretName string
 	// buckets are those that block a deletion.
 	buckets []string
+	// zonesWait holds a deletion that would reach other zones.
+	zonesWait *kit.Wait
 }
 
 // observeLogin reads the RGW user with the given ID, and the Secret with the given name in the namespace of obj.
 func (b base[T]) observeLogin(ctx context.Context, obj T, store *objectstore.Store, id, secret, keyOverlap string) (observed login, err error) {
-	observed = login{store: store.Object, secretName: secret,
+	observed = login{store: store.Object, secretName: secret, zonesWait: store.AwaitIntent(obj),
 		AccessField: "AccessKey",
 		SecretField: "SecretKey",
 		Annotations: obj.GetAnnotations(),

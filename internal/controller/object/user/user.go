@@ -404,6 +404,9 @@ func (users) Teardown(user *cephv1.CephObjectStoreUser, _ access.Cluster, observ
 		return kit.Plan{}
 	case !established(user) && observed.User.Email != markerEmail(user):
 		return kit.Plan{} // it was never adopted
+	// This wait comes before the advice to delete buckets or claims, which would reach the other zones too.
+	case observed.zonesWait != nil:
+		return kit.Plan{Wait: observed.zonesWait}
 	case len(observed.buckets) > 0:
 		return observed.awaitBuckets("link them to another user, or delete them")
 	case len(observed.claims) > 0:
