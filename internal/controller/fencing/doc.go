@@ -13,8 +13,8 @@
 //	look up the writers -> save the fence -> blocklist -> look up again -> confirm -> fail over mgr and MDSs -> taint
 //
 // It lifts the fence in the order entries, taint, record, once the machine has rebooted or on request. If another
-// machine inherits an address, the user has declared the machine gone (gone.go), or the node is back in service and has
-// unmounted its old volumes, entries for the old clients replace those for the addresses.
+// machine or a daemon inherits an address, the user has declared the machine gone (gone.go), or the node is back in service
+// and has unmounted its old volumes, entries for the old clients replace those for the addresses.
 //
 // Terms used in this package:
 //   - A node is lost if its kubelet is unreachable. A node that is merely NotReady is not lost.

@@ -163,6 +163,33 @@ func TestRestoredFenceSparesItsHeirs(t *testing.T) {
 	})
 }
 
+// On a flat network, as in a cloud, the address of a deleted machine is soon given to a pod.
+func TestDaemonThatInheritsAnAddressIsNotCutOff(t *testing.T) {
+	runPod := func(node string, phase corev1.PodPhase) kittest.Act {
+		return step("run a mgr", func(ctx context.Context, w *world) error {
+			pod := &corev1.Pod{Namespace: "rook-ceph", Name: "mgr", Labels: map[string]string{names.ClusterLabel: "rook-ceph"}}
+			pod.Spec.NodeName = node
+			if err := w.Client.Create(ctx, pod); err != nil {
+				return err
+			}
+			pod.Status = corev1.PodStatus{Phase: phase, PodIPs: []corev1.PodIP{{IP: "10.1.0.9"}}}
+			return w.Client.Status().Update(ctx, pod)
+		})
+	}
+	staysFenced := expect("gone Fenced AwaitingReboot", "10.1.0.9", "a")
+
+	for name, acts := range map[string][]kittest.Act{
+		"it runs":                 {runPod("b", corev1.PodRunning), expectNoFence("a")},
+		"it waits for Ceph":       {runPod("b", corev1.PodPending), expectNoFence("a")},
+		"it has ended":            {runPod("b", corev1.PodFailed), staysFenced},
+		"it is the fenced node's": {runPod("gone", corev1.PodRunning), staysFenced},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, nil, append([]kittest.Act{restoreFence("gone", "10.1.0.9"), staysFenced}, acts...)...)
+		})
+	}
+}
+
 func TestFenceOfAnEarlierMachineDoesNotCoverItsSuccessor(t *testing.T) {
 	play(t, nil, restoreFence("a", "10.1.0.9"), expect(fenced, "10.1.0.9", "a", "another machine"),
 		cutOff("a"), fenceRequest("a"), expect("a Lost NameReused", "10.1.0.9", "a", "node unfence a"),

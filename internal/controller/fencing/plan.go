@@ -355,7 +355,7 @@ func (s Observed) heirOf(saved fence) string {
 	return s.inheritorOf(saved, "")
 }
 
-// inheritorOf returns a Node, other than except, that has an address of a fence, or "".
+// inheritorOf returns a Node, other than except, that has an address of a fence or runs one of the cluster's pods at it, or "".
 func (s Observed) inheritorOf(saved fence, except string) string {
 	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
 		node := s.Nodes[name]
@@ -367,6 +367,19 @@ func (s Observed) inheritorOf(saved fence, except string) string {
 		}
 		if name != except && slices.ContainsFunc(saved.Addresses, inherited) {
 			return name
+		}
+	}
+
+	// Where pods and machines get their addresses from one subnet, a Ceph daemon can get that of a deleted machine. The status
+	// of a pod that has ended, or whose node is not Ready, may show an address that the pod no longer has.
+	for i := range s.Pods {
+		pod := &s.Pods[i]
+		node := pod.Spec.NodeName
+		inherited := slices.ContainsFunc(saved.Addresses, func(ip netip.Addr) bool {
+			return slices.Contains(pod.Status.PodIPs, corev1.PodIP{IP: ip.String()})
+		})
+		if inherited && !kube.PodEnded(pod) && node != except && isReady(s.Nodes[node]) {
+			return node
 		}
 	}
 	return ""
