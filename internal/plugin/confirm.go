@@ -11,6 +11,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
+// ConfirmDelete is the word with which the user confirms the deletion of a volume's or a bucket's data.
+const ConfirmDelete = "yes-really-delete"
+
 // Confirm returns nil once the user has confirmed an action with word. what describes the action with all that it
 // destroys, and is shown also if --confirm has the word, so that the log of a script says what went. given is the value of
 // that flag. Without it, Confirm prompts for the word, or fails if there is no terminal.

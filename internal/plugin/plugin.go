@@ -1,6 +1,7 @@
 package plugin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,6 +95,15 @@ func chooseCluster(list []cephv1.CephCluster, target Target) (*cephv1.CephCluste
 
 // Explain wraps err with what the command was doing, and adds a remedy for missing CRDs and permissions.
 func Explain(err error, doing string) error { return cli.Explain(err, doing) }
+
+// Recipient returns the claim that an undelete gives its data to. to is the value of --to: NAMESPACE/NAME, a NAME in the
+// namespace of the former claim, or "" for the former claim itself.
+func Recipient(to string, former client.ObjectKey) client.ObjectKey {
+	if namespace, name, found := strings.Cut(to, "/"); found {
+		return client.ObjectKey{Namespace: namespace, Name: name}
+	}
+	return client.ObjectKey{Namespace: former.Namespace, Name: cmp.Or(to, former.Name)}
+}
 
 // ManagedCluster is Cluster, but refuses an external one.
 func (p *Plugin) ManagedCluster(ctx context.Context, target Target) (*cephv1.CephCluster, error) {

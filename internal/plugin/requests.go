@@ -30,10 +30,7 @@ func (p *Plugin) Annotate(ctx context.Context, c *cephv1.CephCluster, key string
 		}
 		return p.Client.Patch(ctx, c, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 	})
-	if err != nil {
-		return Explain(err, "changing the annotation "+key+" of CephCluster "+c.Name)
-	}
-	return nil
+	return Explain(err, "changing the annotation "+key+" of CephCluster "+c.Name)
 }
 
 // refresh replaces c with the latest CephCluster. It decodes into a new object, because decoding into c would keep

@@ -54,9 +54,11 @@ func (o Outcome) Render(out io.Writer) error {
 	return err
 }
 
-// Explain wraps err, adding a remedy for missing CRDs and permissions.
+// Explain wraps err, adding a remedy for missing CRDs and permissions. It returns nil if err is nil.
 func Explain(err error, doing string) error {
 	switch {
+	case err == nil:
+		return nil
 	case meta.IsNoMatchError(err):
 		return fmt.Errorf("%s: its kind is not installed: install Castellan's chart rook-ceph or its CRDs: %w", doing, err)
 	case apierrors.IsForbidden(err):
@@ -88,6 +90,13 @@ func PodReady(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 	})
+}
+
+// Patch calls change, and patches obj. It fails with a conflict if obj has changed since it was read.
+func Patch[T client.Object](ctx context.Context, c client.Client, obj T, change func(T)) error {
+	before, _ := obj.DeepCopyObject().(client.Object)
+	change(obj)
+	return c.Patch(ctx, obj, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 }
 
 // Edit reads obj again, calls change, and patches obj with optimistic locking. After a conflict, it repeats all three steps.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -53,7 +54,7 @@ type fixture struct {
 // newFixture has the kept buckets photos of shop/app and videos of blog/app, in a multisite store.
 func newFixture(t *testing.T, more ...client.Object) *fixture {
 	scheme := runtime.NewScheme()
-	if err := errors.Join(cephv1.AddToScheme(scheme), bucketv1alpha1.AddToScheme(scheme)); err != nil {
+	if err := errors.Join(cephv1.AddToScheme(scheme), bucketv1alpha1.AddToScheme(scheme), storagev1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
 	west := &cephv1.CephObjectStore{Namespace: "rook-ceph", Name: "west"}
@@ -129,17 +130,17 @@ func TestList(t *testing.T) {
 func TestPurgeTakesOnlyTheExactName(t *testing.T) {
 	f := newFixture(t)
 	for _, name := range []string{"photos", "app", "shop/app"} {
-		_, err := Purge(t.Context(), f.Plugin, everywhere, name, confirmPurge)
+		_, err := Purge(t.Context(), f.Plugin, everywhere, name, plugin.ConfirmDelete)
 		f.expectError(err, "kubectl castellan bucket purge kept-photos")
 	}
-	_, err := Purge(t.Context(), f.Plugin, everywhere, "kept-p", confirmPurge)
+	_, err := Purge(t.Context(), f.Plugin, everywhere, "kept-p", plugin.ConfirmDelete)
 	f.expectError(err, "no kept bucket")
 	_, err = Purge(t.Context(), f.Plugin, everywhere, "kept-photos", "")
-	f.expectError(err, "--confirm "+confirmPurge)
+	f.expectError(err, "--confirm "+plugin.ConfirmDelete)
 	f.expectPurged("")
 
 	f.output.Reset()
-	if _, err := Purge(t.Context(), f.Plugin, everywhere, "kept-photos", confirmPurge); err != nil {
+	if _, err := Purge(t.Context(), f.Plugin, everywhere, "kept-photos", plugin.ConfirmDelete); err != nil {
 		t.Fatal(err)
 	}
 	f.expectText(f.output.String(), "bucket photos of claim shop/app, with 7 object(s) and 2 GiB", "every other site that replicates zone eu-west")
@@ -148,8 +149,8 @@ func TestPurgeTakesOnlyTheExactName(t *testing.T) {
 
 func TestOnlyItsNamePurgesARetainedBucket(t *testing.T) {
 	f := newFixture(t, kept("shop", "archive", "Retain"), kept("shop", "old", "Retain"))
-	_, byName := Purge(t.Context(), f.Plugin, everywhere, "kept-old", confirmPurge)
-	_, all := PurgeAll(t.Context(), f.Plugin, everywhere, confirmPurge)
+	_, byName := Purge(t.Context(), f.Plugin, everywhere, "kept-old", plugin.ConfirmDelete)
+	_, all := PurgeAll(t.Context(), f.Plugin, everywhere, plugin.ConfirmDelete)
 	if err := errors.Join(byName, all); err != nil {
 		t.Fatal(err)
 	}
@@ -159,6 +160,32 @@ func TestOnlyItsNamePurgesARetainedBucket(t *testing.T) {
 	if !f.record("kept-archive").Purging() {
 		t.Error("the record of the retained bucket stays, want it to go, so that an uninstall leaves nothing")
 	}
+}
+
+func TestPurgeWithoutAStoreDeletesOnlyTheRecord(t *testing.T) {
+	stranded := kept("shop", "stranded", "Delete")
+	stranded.Spec.AdditionalState[bucketnames.StateStoreName] = "gone"
+	remote := kept("shop", "remote", "Delete")
+	remote.Spec.AdditionalState[bucketnames.StateStoreName] = "gone"
+	remote.Spec.AdditionalState[bucketnames.StateEndpoint] = "s3.example.net:443"
+	f := newFixture(t, stranded, remote)
+
+	outcome, err := Purge(t.Context(), f.Plugin, everywhere, "kept-stranded", plugin.ConfirmDelete)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.expectText(f.output.String()+outcome.Message, "kept-stranded: only the record goes, because the store is gone", "deletes 0 bucket(s)")
+	f.expectPurged("")
+	if !f.record("kept-stranded").Purging() {
+		t.Error("the record stays, want it to go")
+	}
+
+	// The operator reaches the endpoint of a StorageClass without a store.
+	if _, err := Purge(t.Context(), f.Plugin, everywhere, "kept-remote", plugin.ConfirmDelete); err != nil {
+		t.Fatal(err)
+	}
+	f.expectText(f.output.String(), "deletes bucket remote")
+	f.expectPurged("remote")
 }
 
 func TestEveryPurgeRefusesABucketThatAClaimWants(t *testing.T) {
@@ -173,9 +200,9 @@ func TestEveryPurgeRefusesABucketThatAClaimWants(t *testing.T) {
 		"other/guest": grant,
 	} {
 		f := newFixture(t, obj)
-		_, err := Purge(t.Context(), f.Plugin, everywhere, "kept-photos", confirmPurge)
+		_, err := Purge(t.Context(), f.Plugin, everywhere, "kept-photos", plugin.ConfirmDelete)
 		f.expectError(err, user)
-		_, err = PurgeAll(t.Context(), f.Plugin, everywhere, confirmPurge)
+		_, err = PurgeAll(t.Context(), f.Plugin, everywhere, plugin.ConfirmDelete)
 		f.expectError(err, user)
 		f.expectPurged("")
 	}
@@ -184,7 +211,7 @@ func TestEveryPurgeRefusesABucketThatAClaimWants(t *testing.T) {
 // slowUser does something before it types the confirmation.
 type slowUser func() error
 
-func (u slowUser) Read(p []byte) (int, error) { return copy(p, confirmPurge+"\n"), u() }
+func (u slowUser) Read(p []byte) (int, error) { return copy(p, plugin.ConfirmDelete+"\n"), u() }
 
 func TestPurgeChecksAgainAfterThePrompt(t *testing.T) {
 	for want, meanwhile := range map[string]func(*fixture) error{
@@ -218,7 +245,7 @@ func (c failingClaims) List(ctx context.Context, list client.ObjectList, opts ..
 func TestIncompleteSearchPurgesNothing(t *testing.T) {
 	f := newFixture(t)
 	f.Client = failingClaims{f.Client}
-	_, err := PurgeAll(t.Context(), f.Plugin, everywhere, confirmPurge)
+	_, err := PurgeAll(t.Context(), f.Plugin, everywhere, plugin.ConfirmDelete)
 	f.expectError(err, "looking for the claims")
 	f.expectPurged("")
 }

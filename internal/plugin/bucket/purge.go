@@ -4,22 +4,22 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"sigs.k8s.io/controller-runtime/pkg/client"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/storage/keptbuckets"
 )
-
-// confirmPurge is the word with which the user confirms the deletion of data.
-const confirmPurge = "yes-really-delete"
 
 // Purge makes the operator delete a kept bucket now, even one with the policy Retain. name is the name of its record, and
 // confirm the value of --confirm, or "" to prompt.
@@ -28,10 +28,7 @@ func Purge(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, co
 	if err != nil {
 		return none, err
 	}
-	return purge(ctx, p, []keptbuckets.Record{record}, confirm, func(r keptbuckets.Record) {
-		r.Spec.ReclaimPolicy = new(corev1.PersistentVolumeReclaimDelete)
-		r.BeginPurge()
-	})
+	return purge(ctx, p, []keptbuckets.Record{record}, confirm, overrideRetain)
 }
 
 // PurgeAll ends the retention of all kept buckets now, as their expiry would. So those with the policy Retain stay.
@@ -43,29 +40,34 @@ func PurgeAll(ctx context.Context, p *plugin.Plugin, target plugin.Target, confi
 	if len(records) == 0 {
 		return plugin.Done("No bucket is kept."), nil
 	}
-	return purge(ctx, p, records, confirm, keptbuckets.Record.BeginPurge)
+	return purge(ctx, p, records, confirm, respectRetain)
 }
 
-// purge shows what a change of the records destroys, asks for the confirmation, and makes the change.
-func purge(
-	ctx context.Context, p *plugin.Plugin, records []keptbuckets.Record, confirm string, change func(keptbuckets.Record),
-) (none plugin.Outcome, _ error) {
+// Arguments of purge.
+const (
+	respectRetain  = false
+	overrideRetain = true
+)
+
+// purge shows what the end of the records' retention destroys, asks for the confirmation, and ends it.
+func purge(ctx context.Context, p *plugin.Plugin, records []keptbuckets.Record, confirm string, evenIfRetained bool) (none plugin.Outcome, _ error) {
 	var lines []string
 	var doomed []keptbuckets.Record
 	for _, record := range records {
-		changed := keptbuckets.Record{ObjectBucket: record.DeepCopy()}
-		change(changed)
-		if changed.Retained() {
-			lines = append(lines, record.Name+": only the record goes, and the policy Retain leaves "+describe(record))
-			continue
-		}
-
-		sites, err := describeSites(ctx, p, record)
+		store, err := findStore(ctx, p, record)
 		if err != nil {
 			return none, err
 		}
-		lines = append(lines, record.Name+": deletes "+describe(record)+sites)
-		doomed = append(doomed, record)
+
+		switch {
+		case record.Retained() && !evenIfRetained:
+			lines = append(lines, record.Name+": only the record goes, and the policy Retain leaves "+describe(record))
+		case store == nil && record.Endpoint() == "":
+			lines = append(lines, record.Name+": only the record goes, because the store is gone; any pools or zones that remain keep "+describe(record))
+		default:
+			lines = append(lines, record.Name+": deletes "+describe(record)+describeSites(store))
+			doomed = append(doomed, record)
+		}
 	}
 
 	if err := checkUnused(ctx, p, doomed); err != nil {
@@ -74,7 +76,7 @@ func purge(
 	if err := display.WriteLines(cmp.Or(p.Err, p.Out), strings.Join(lines, "\n")); err != nil {
 		return none, err
 	}
-	if err := p.Confirm(fmt.Sprintf("%d bucket(s) will be deleted with all their objects", len(doomed)), confirmPurge, confirm); err != nil {
+	if err := p.Confirm(fmt.Sprintf("%d bucket(s) will be deleted with all their objects", len(doomed)), plugin.ConfirmDelete, confirm); err != nil {
 		return none, err
 	}
 
@@ -83,34 +85,50 @@ func purge(
 		return none, err
 	}
 	for _, record := range records {
+		// The policy holds the operator to what was confirmed, even if a store that was gone is created again.
+		policy := corev1.PersistentVolumeReclaimRetain
+		if slices.Contains(doomed, record) {
+			policy = corev1.PersistentVolumeReclaimDelete
+		}
+
 		// The operator keeps changing the record of a purge that is under way.
-		if record.Purging() && !record.Retained() {
+		if record.Purging() && ptr.Equal(record.Spec.ReclaimPolicy, &policy) {
 			continue
 		}
-		if err := patch(ctx, p, record, change); err != nil {
+		err := patch(ctx, p, record, func(r keptbuckets.Record) {
+			r.Spec.ReclaimPolicy = &policy
+			r.BeginPurge()
+		})
+		if err != nil {
 			return none, err
 		}
 	}
 	return plugin.Done("The operator deletes %d bucket(s). To see what is left, run kubectl castellan bucket ls", len(doomed)), nil
 }
 
-// describeSites returns the end of a sentence that says where else the deletion of a bucket takes effect.
-func describeSites(ctx context.Context, p *plugin.Plugin, record keptbuckets.Record) (string, error) {
-	const unknown = ", and in every zone that replicates it"
+// findStore returns the store of a kept bucket, or nil if it has none.
+func findStore(ctx context.Context, p *plugin.Plugin, record keptbuckets.Record) (*cephv1.CephObjectStore, error) {
 	if record.Store().Name == "" {
-		return unknown, nil // its StorageClass has only an endpoint
+		return nil, nil // its StorageClass has only an endpoint
+	}
+	store, err := kube.Lookup[cephv1.CephObjectStore](ctx, p.Client, record.Store())
+	return store, plugin.Explain(err, "reading CephObjectStore "+record.Store().String())
+}
+
+// describeSites returns the end of a sentence that says where else the deletion of a bucket takes effect. store may be nil.
+func describeSites(store *cephv1.CephObjectStore) string {
+	switch {
+	case store == nil || store.Spec.IsExternal():
+		return ", and in every zone that replicates it"
+	case !store.Spec.IsMultisite():
+		return ""
 	}
 
-	store, err := kube.Lookup[cephv1.CephObjectStore](ctx, p.Client, record.Store())
-	switch {
-	case err != nil:
-		return "", plugin.Explain(err, "reading CephObjectStore "+record.Store().String())
-	case store == nil || store.Spec.IsExternal():
-		return unknown, nil
-	case store.Spec.IsMultisite():
-		return ", and at every other site that replicates zone " + store.Spec.Zone.Name, nil
+	sites := ", and at every other site that replicates zone " + store.Spec.Zone.Name
+	if store.DeletionTimestamp != nil {
+		sites += "; but if the store is the last one of a secondary zone, only the record goes"
 	}
-	return "", nil
+	return sites
 }
 
 // checkUnused fails if a claim uses one of the buckets, or waits for it. An expiry makes the same check.
@@ -135,15 +153,9 @@ func checkUnused(ctx context.Context, p *plugin.Plugin, records []keptbuckets.Re
 
 // patch changes a record. It fails if the record has changed since it was read, because a claim may be taking the bucket over.
 func patch(ctx context.Context, p *plugin.Plugin, record keptbuckets.Record, change func(keptbuckets.Record)) error {
-	before := record.DeepCopy()
-	change(record)
-
-	err := p.Client.Patch(ctx, record.ObjectBucket, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+	err := cli.Patch(ctx, p.Client, record.ObjectBucket, func(*bucketv1alpha1.ObjectBucket) { change(record) })
 	if apierrors.IsConflict(err) {
 		return fmt.Errorf("%s has changed meanwhile: run the command again", record.Name)
 	}
-	if err != nil {
-		return plugin.Explain(err, "changing ObjectBucket "+record.Name)
-	}
-	return nil
+	return plugin.Explain(err, "changing ObjectBucket "+record.Name)
 }

@@ -1,16 +1,13 @@
 package bucket
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
@@ -30,11 +27,7 @@ func Undelete(ctx context.Context, p *plugin.Plugin, target plugin.Target, name,
 		return none, fmt.Errorf("the retention of %s has ended, so bucket %s cannot be given back", name, record.Bucket())
 	}
 
-	key := record.Claim()
-	key.Name = cmp.Or(to, key.Name)
-	if namespace, name, found := strings.Cut(to, "/"); found {
-		key = client.ObjectKey{Namespace: namespace, Name: name}
-	}
+	key := plugin.Recipient(to, record.Claim())
 	if !names.ValidKey(key) {
 		return none, fmt.Errorf("--to %s: expected NAME or NAMESPACE/NAME", to)
 	}

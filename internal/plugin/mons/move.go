@@ -93,8 +93,6 @@ func RequestMove(ctx context.Context, p *plugin.Plugin, d *appsv1.Deployment, mo
 	if move {
 		metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.MoveMonAnnotation, "true")
 	}
-	if err := p.Client.Patch(ctx, d, client.MergeFrom(before)); err != nil {
-		return plugin.Explain(err, "annotating Deployment "+d.Name)
-	}
-	return nil
+	err := p.Client.Patch(ctx, d, client.MergeFrom(before))
+	return plugin.Explain(err, "annotating Deployment "+d.Name)
 }

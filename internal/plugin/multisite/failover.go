@@ -54,10 +54,7 @@ func (z *zone) editAnnotations(ctx context.Context, edit func(map[string]string)
 
 		return z.p.Client.Patch(ctx, after, client.MergeFromWithOptions(&before, client.MergeFromWithOptimisticLock{}))
 	})
-	if err != nil {
-		return plugin.Explain(err, "changing the annotation "+names.StepDownAnnotation+" of CephObjectZone "+z.site.Zone)
-	}
-	return nil
+	return plugin.Explain(err, "changing the annotation "+names.StepDownAnnotation+" of CephObjectZone "+z.site.Zone)
 }
 
 // leaseEnd returns the value of names.StepDownUntilAnnotation for a lease that begins now.

@@ -114,8 +114,6 @@ func (z *zone) editKeys(ctx context.Context, edit func(rgw.RealmKeys) rgw.RealmK
 	maps.Copy(data, secret.Data)
 	maps.Copy(data, keys.Data())
 	secret.Data = data
-	if err := z.p.Client.Update(ctx, &secret); err != nil {
-		return keys, plugin.Explain(err, action)
-	}
-	return keys, nil
+	err := z.p.Client.Update(ctx, &secret)
+	return keys, plugin.Explain(err, action)
 }

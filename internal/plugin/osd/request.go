@@ -169,10 +169,7 @@ func readOSD(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster,
 	}
 
 	o.Deployment, err = kube.Lookup[appsv1.Deployment](ctx, p.Client, client.ObjectKey{Namespace: latest.Namespace, Name: spec.Name(id)})
-	if err != nil {
-		return o, plugin.Explain(err, fmt.Sprintf("reading the Deployment of osd.%d", id))
-	}
-	return o, nil
+	return o, plugin.Explain(err, fmt.Sprintf("reading the Deployment of osd.%d", id))
 }
 
 // Deployments returns the OSDs' own Deployments by id.

@@ -64,7 +64,7 @@ func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string
 	}
 
 	what := fmt.Sprintf("This removes %s; %d Kubernetes cluster(s) were searched for users", loss, 1+len(c.Consumers))
-	if err := c.p.Confirm(what, confirmPurge, confirm); err != nil {
+	if err := c.p.Confirm(what, plugin.ConfirmDelete, confirm); err != nil {
 		return none, err
 	}
 

@@ -402,12 +402,10 @@ func deletedState(pv *corev1.PersistentVolume) string {
 // state describes an image or subvolume without a PersistentVolume. It returns "" for the images that CSI creates
 // for snapshots and clones, which are not listed. searchedAll says that refs covers all Kubernetes clusters that use the storage.
 func (v cephVolume) state(refs *usage.References, searchedAll bool) string {
-	isImage := v.image != nil
+	// Only the name counts for an image, which has no filesystem.
 	users := refs.UsersOf(usage.Data{Filesystem: v.group.FS, Group: v.group.Name, Subvolume: v.name})
-	if isImage {
-		users = refs.UsersOf(usage.Data{Image: v.name})
-	}
 
+	isImage := v.image != nil
 	isSnapshot := strings.HasPrefix(v.name, "csi-snap-") || slices.ContainsFunc(users, func(u usage.User) bool { return u.Kind == usage.KindSnapshot })
 	clone, hasTempSuffix := strings.CutSuffix(v.name, "-temp")
 	isIntermediate := hasTempSuffix && usage.UUIDOf(clone) != ""

@@ -19,9 +19,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// confirmPurge is the word with which the user confirms the deletion of data.
-const confirmPurge = "yes-really-delete"
-
 // Purge makes the CSI driver remove the data of a volume that no PVC uses. It refuses while anything else uses that data.
 // d.PVC.Name must be the whole name that the volume is stored as, because several volumes can have had one PVC. confirm is the
 // value of --confirm, or "" to prompt.
@@ -48,7 +45,7 @@ func Purge(ctx context.Context, p *plugin.Plugin, d Deletion, confirm string) (n
 	if err != nil {
 		return none, err
 	}
-	if err := p.Confirm("This removes "+loss+"; to look inside first, undelete it", confirmPurge, confirm); err != nil {
+	if err := p.Confirm("This removes "+loss+"; to look inside first, undelete it", plugin.ConfirmDelete, confirm); err != nil {
 		return none, err
 	}
 

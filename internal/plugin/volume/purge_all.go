@@ -15,6 +15,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
@@ -56,7 +57,7 @@ func PurgeAll(ctx context.Context, p *plugin.Plugin, confirm string, consumers .
 	all := purgeAll{p: p, consumers: consumers}
 	unused := all.listUnused(ctx, deleted)
 	if len(unused) > 0 {
-		if err := p.Confirm(fmt.Sprintf("This removes the data of %d deleted PVC(s)", len(unused)), confirmPurge, confirm); err != nil {
+		if err := p.Confirm(fmt.Sprintf("This removes the data of %d deleted PVC(s)", len(unused)), plugin.ConfirmDelete, confirm); err != nil {
 			return none, err
 		}
 	}
@@ -167,9 +168,8 @@ func unprotect(ctx context.Context, c client.Client, kept, others []*corev1.Pers
 	}
 
 	for _, pvc := range pvcs {
-		before := pvc.DeepCopy()
-		controllerutil.RemoveFinalizer(pvc, names.UndeleteFinalizer)
-		if err := c.Patch(ctx, pvc, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})); client.IgnoreNotFound(err) != nil {
+		err := cli.Patch(ctx, c, pvc, func(pvc *corev1.PersistentVolumeClaim) { controllerutil.RemoveFinalizer(pvc, names.UndeleteFinalizer) })
+		if client.IgnoreNotFound(err) != nil {
 			return plugin.Explain(err, "changing "+kit.Name(pvc))
 		}
 	}

@@ -51,7 +51,7 @@ func TestPurgeByNameTakesNoOtherVolume(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := setUp(t)
-			outcome, err := Purge(t.Context(), s.p, shopData, confirmPurge)
+			outcome, err := Purge(t.Context(), s.p, shopData, plugin.ConfirmDelete)
 			s.checkKept("precious", outcome, err)
 		})
 	}
@@ -61,7 +61,7 @@ func TestPurgeByNameTakesNoOtherVolume(t *testing.T) {
 func TestVolumeThatAPVCNamesIsNotPurged(t *testing.T) {
 	reserved := func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "" }
 	one := func(s *site) (plugin.Outcome, error) {
-		return Purge(t.Context(), s.p, wholeName("pv"), confirmPurge)
+		return Purge(t.Context(), s.p, wholeName("pv"), plugin.ConfirmDelete)
 	}
 	for name, c := range map[string]struct {
 		pv    *corev1.PersistentVolume
@@ -69,7 +69,7 @@ func TestVolumeThatAPVCNamesIsNotPurged(t *testing.T) {
 	}{
 		"control: reserved": {keptVolume("pv", reserved), one},
 		"released":          {keptVolume("pv"), one},
-		"--all":             {keptVolume("pv"), func(s *site) (plugin.Outcome, error) { return PurgeAll(t.Context(), s.p, confirmPurge) }},
+		"--all":             {keptVolume("pv"), func(s *site) (plugin.Outcome, error) { return PurgeAll(t.Context(), s.p, plugin.ConfirmDelete) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			pvc := pendingPVC("data", corev1.PersistentVolumeBlock)
@@ -89,9 +89,9 @@ func TestEveryPurgeHasTheSameChecks(t *testing.T) {
 	mirrored := (*site).mirror
 	unreadable := func(s *site) { s.ceph.Inject(cephtest.Fault{Prefix: "rbd status", Errno: syscall.EIO}) }
 	one := func(s *site) (plugin.Outcome, error) {
-		return Purge(t.Context(), s.p, storedAs("p/"+orphanName), confirmPurge)
+		return Purge(t.Context(), s.p, storedAs("p/"+orphanName), plugin.ConfirmDelete)
 	}
-	all := func(s *site) (plugin.Outcome, error) { return PurgeAll(t.Context(), s.p, confirmPurge) }
+	all := func(s *site) (plugin.Outcome, error) { return PurgeAll(t.Context(), s.p, plugin.ConfirmDelete) }
 
 	for name, c := range map[string]struct {
 		pv    *corev1.PersistentVolume
@@ -150,7 +150,7 @@ func TestPurgeTakesOnlyTheWholeName(t *testing.T) {
 		for _, objects := range [][]client.Object{nil, {keptVolume("pvc-old", ofOrphan)}} {
 			s := newSite(t, objects...)
 			s.addOrphan("image", "data")
-			outcome, err := Purge(t.Context(), s.p, storedAs(name), confirmPurge)
+			outcome, err := Purge(t.Context(), s.p, storedAs(name), plugin.ConfirmDelete)
 			s.checkKept("pvc-old", outcome, err)
 			if want := "kubectl castellan volume purge p/" + orphanName + " (created"; err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("purge %s with %d PersistentVolume(s) returned %v, want %q", name, len(objects), err, want)
@@ -168,9 +168,9 @@ func TestConfirmedPurgePrintsAllThatGoes(t *testing.T) {
 	var printed strings.Builder
 	s.p.Err = &printed
 
-	_, err := Purge(t.Context(), s.p, wholeName("pv0"), confirmPurge)
+	_, err := Purge(t.Context(), s.p, wholeName("pv0"), plugin.ConfirmDelete)
 	must(t, err)
-	_, err = PurgeAll(t.Context(), s.p, confirmPurge)
+	_, err = PurgeAll(t.Context(), s.p, plugin.ConfirmDelete)
 	must(t, err)
 
 	for _, pv := range objects {
@@ -185,7 +185,7 @@ func TestPurgeOfAllWithoutOperatorFreesPVCsAndKeepsData(t *testing.T) {
 	s := siteWithTerminatingPVC(t)
 	must(t, s.p.Client.Delete(t.Context(), &corev1.Pod{Namespace: "rook-ceph", Name: "o"}))
 
-	_, err := PurgeAll(t.Context(), s.p, confirmPurge)
+	_, err := PurgeAll(t.Context(), s.p, plugin.ConfirmDelete)
 
 	if err == nil || !strings.Contains(err.Error(), "1 volume(s) stay") {
 		t.Errorf("got %v, want an error that says that the volume stays", err)
@@ -226,6 +226,6 @@ func TestGatewayIsNoUser(t *testing.T) {
 	s := newSite(t, keptVolume("pv", ofOrphan, func(pv *corev1.PersistentVolume) { pv.Spec.CSI.Driver = volumes.NVMeoF }))
 	s.addOrphan("image", "data")
 	s.ceph.Watch(cephtest.Image{Pool: "p", Name: orphanName}, "10.0.0.1:0/1")
-	_, err := Purge(t.Context(), s.p, storedAs("p/"+orphanName), confirmPurge)
+	_, err := Purge(t.Context(), s.p, storedAs("p/"+orphanName), plugin.ConfirmDelete)
 	must(t, err)
 }

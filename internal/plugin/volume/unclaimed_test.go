@@ -230,7 +230,7 @@ func TestEveryUnclaimedVolumeCanBePurged(t *testing.T) {
 			s.addOrphan(name, "data")
 		}
 
-		_, err := Purge(t.Context(), s.p, storedAs(cmp.Or(orphanStoredAs[name], wholeName("pvc-old").PVC.Name)), confirmPurge)
+		_, err := Purge(t.Context(), s.p, storedAs(cmp.Or(orphanStoredAs[name], wholeName("pvc-old").PVC.Name)), plugin.ConfirmDelete)
 		must(t, err)
 		if spec := readVolume(t, s.store, "pvc-old").Spec; spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimDelete || spec.ClaimRef.UID == "" {
 			t.Errorf("%s: the PersistentVolume has %+v, want the policy Delete and the UID of no PVC", name, spec)
@@ -269,7 +269,7 @@ func TestOrphanThatIsUsedIsNotPurged(t *testing.T) {
 		for _, duringThePrompt := range []bool{false, true} {
 			s := newSite(t)
 			s.addOrphan(tc.kind, "data")
-			confirm := confirmPurge
+			confirm := plugin.ConfirmDelete
 			if duringThePrompt {
 				confirm = ""
 				s.p.Interactive = true
@@ -301,7 +301,7 @@ type confirmAfter func()
 
 func (first confirmAfter) Read(p []byte) (int, error) {
 	first()
-	return copy(p, confirmPurge+"\n"), io.EOF
+	return copy(p, plugin.ConfirmDelete+"\n"), io.EOF
 }
 
 // A PersistentVolume with the policy Retain was deleted under its PVC, which is now Lost.
@@ -331,7 +331,7 @@ func TestLostPVCGetsItsVolumeBack(t *testing.T) {
 	s := newSite(t, pvc)
 	s.addOrphan("image", "data")
 
-	_, err := Purge(t.Context(), s.p, storedAs("p/"+orphanName), confirmPurge)
+	_, err := Purge(t.Context(), s.p, storedAs("p/"+orphanName), plugin.ConfirmDelete)
 	if want := "is used by PVC shop/data"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("a purge returned %v, want %q", err, want)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/recovery/attach"
@@ -26,12 +27,7 @@ import (
 
 // patchVolume edits pv and patches it. It fails with a conflict if the volume has changed since it was read.
 func patchVolume(ctx context.Context, c client.Client, pv *corev1.PersistentVolume, edit func(*corev1.PersistentVolume)) error {
-	before := pv.DeepCopy()
-	edit(pv)
-	if err := c.Patch(ctx, pv, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})); err != nil {
-		return plugin.Explain(err, "changing PersistentVolume "+pv.Name)
-	}
-	return nil
+	return plugin.Explain(cli.Patch(ctx, c, pv, edit), "changing PersistentVolume "+pv.Name)
 }
 
 // Undelete binds a volume that no PVC uses to a PVC, and waits until they are bound. to is the NAME or NAMESPACE/NAME of a
@@ -85,10 +81,7 @@ func Undelete(ctx context.Context, p *plugin.Plugin, d Deletion, to string) (non
 // target returns the PVC that is to get the volume. to is the value of --to. found is nil if no volume was found, as when an
 // earlier run has bound it already.
 func (d Deletion) target(found *unclaimed, to string) (client.ObjectKey, error) {
-	key := client.ObjectKey{Namespace: d.PVC.Namespace, Name: cmp.Or(to, d.PVC.Name)}
-	if namespace, name, ok := strings.Cut(to, "/"); ok {
-		key = client.ObjectKey{Namespace: namespace, Name: name}
-	}
+	key := plugin.Recipient(to, d.PVC)
 
 	// The user has given the volume's name in Ceph, so the PVC's name may come from the volume's record. Its namespace must
 	// not, because a node can forge the record of an orphan. The record must agree with the user's namespace, unless --to
@@ -145,6 +138,11 @@ func hasLost(pvc *corev1.PersistentVolumeClaim, pv *corev1.PersistentVolume) boo
 	return pvc.Status.Phase == corev1.ClaimLost && pvc.Spec.VolumeName == pv.Name && pvc.DeletionTimestamp == nil
 }
 
+// mayBind reports whether a PVC, which may be nil, exists and names no other volume than pv.
+func mayBind(pvc *corev1.PersistentVolumeClaim, pv *corev1.PersistentVolume) bool {
+	return pvc != nil && (pvc.Spec.VolumeName == "" || pvc.Spec.VolumeName == pv.Name)
+}
+
 // checkNotAwaited fails if a PersistentVolume is reserved for a PVC that is about to bind it.
 func checkNotAwaited(ctx context.Context, c client.Reader, pv *corev1.PersistentVolume) error {
 	if !volumes.Reserved(pv) {
@@ -156,7 +154,7 @@ func checkNotAwaited(ctx context.Context, c client.Reader, pv *corev1.Persistent
 	if err != nil {
 		return plugin.Explain(err, "reading PVC "+key.String())
 	}
-	if pvc != nil && (pvc.Spec.VolumeName == "" || pvc.Spec.VolumeName == pv.Name) {
+	if mayBind(pvc, pv) {
 		return fmt.Errorf("PVC %s is about to bind PersistentVolume %s", key, pv.Name)
 	}
 	return nil
@@ -279,7 +277,7 @@ func findVolume(ctx context.Context, c client.Reader, d Deletion, to client.Obje
 	}
 	pv := found[0]
 
-	isPending := pvc != nil && pvc.DeletionTimestamp == nil && (pvc.Spec.VolumeName == "" || pvc.Spec.VolumeName == pv.Name)
+	isPending := mayBind(pvc, pv) && pvc.DeletionTimestamp == nil
 	mayTake := isPending && d.intoPending
 	if pvc != nil && !mayTake && !hasLost(pvc, pv) {
 		return nil, false, nameTaken(to)

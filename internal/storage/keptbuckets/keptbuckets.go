@@ -88,6 +88,9 @@ func (r Record) Bucket() string { return bucketOf(r.ObjectBucket) }
 // Store returns the bucket's CephObjectStore.
 func (r Record) Store() types.NamespacedName { return storeOf(r.ObjectBucket) }
 
+// Endpoint returns the address that the bucket's StorageClass has named, or "". It is used even if the store does not exist.
+func (r Record) Endpoint() string { return r.Spec.AdditionalState[bucketnames.StateEndpoint] }
+
 // Claim returns the claim that gets the bucket back: the deleted one, unless an administrator has named another.
 func (r Record) Claim() types.NamespacedName {
 	return types.NamespacedName{Namespace: r.Labels[names.KeptForLabel], Name: r.Spec.AdditionalState[StateClaim]}
