@@ -16,6 +16,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -180,9 +181,11 @@ type Claims struct {
 	objectBuckets []bucketv1alpha1.ObjectBucket
 	// unbound are the claims that have no ObjectBucket, and are not being deleted.
 	unbound []*bucketv1alpha1.ObjectBucketClaim
+	// bucketOfClass has the existing bucket, or "", to which each StorageClass grants access.
+	bucketOfClass map[string]string
 }
 
-// ReadClaims reads the claims and ObjectBuckets of all namespaces.
+// ReadClaims reads the claims of all namespaces, with their ObjectBuckets and StorageClasses.
 func ReadClaims(ctx context.Context, from client.Reader) (found Claims, _ error) {
 	// The claims are read first, so that one which is bound meanwhile is found in the second list.
 	claims, err := kube.List(ctx, from, &bucketv1alpha1.ObjectBucketClaimList{}, client.UnsafeDisableDeepCopy)
@@ -194,6 +197,15 @@ func ReadClaims(ctx context.Context, from client.Reader) (found Claims, _ error)
 		return found, err
 	}
 	found.objectBuckets = objectBuckets.Items
+
+	classes, err := kube.List(ctx, from, &storagev1.StorageClassList{}, client.UnsafeDisableDeepCopy)
+	if err != nil {
+		return found, err
+	}
+	found.bucketOfClass = map[string]string{}
+	for _, class := range classes.Items {
+		found.bucketOfClass[class.Name] = class.Parameters["bucketName"]
+	}
 
 	bound := sets.New[types.NamespacedName]()
 	for i := range objectBuckets.Items {
@@ -220,7 +232,8 @@ func (c Claims) Users(ctx context.Context, r Record) (users []string, _ error) {
 
 	// Once the purge has begun, a claim that names the bucket waits for its end, and then gets a new one.
 	for _, claim := range c.unbound {
-		if r.WantedBy(claim) && !r.Purging() {
+		wanted := r.WantedBy(claim) || c.bucketOfClass[claim.Spec.StorageClassName] == r.Bucket()
+		if wanted && !r.Purging() {
 			users = append(users, client.ObjectKeyFromObject(claim).String())
 		}
 	}

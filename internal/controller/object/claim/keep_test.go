@@ -11,6 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -246,11 +248,39 @@ func TestKeptBucketOfABucketOwner(t *testing.T) {
 	)
 }
 
+// Release 0.1.0 held a claim that seemed to be deleted by accident, and its bucket, for as long as nobody decided.
+func TestBucketThatAnEarlierReleaseHeldDoesNotExpire(t *testing.T) {
+	obc := newClaim("app", "delete", "photos")
+	hold := objectstoretest.Do("the earlier release holds the claim", func(ctx context.Context, f *objectstoretest.Fixture) error {
+		held := &bucketClaim{}
+		if err := f.Client.Get(ctx, client.ObjectKeyFromObject(obc), held); err != nil {
+			return err
+		}
+		meta.SetStatusCondition(&held.Status.Conditions, metav1.Condition{Type: deletion, Status: metav1.ConditionTrue, Reason: kit.ReasonHasDependents})
+		return f.Client.Status().Update(ctx, held)
+	})
+
+	for _, reachable := range []bool{true, false} {
+		t.Run(fmt.Sprint("gateway reachable at the upgrade: ", reachable), func(t *testing.T) {
+			f := fixture(t)
+			f.Play(t,
+				create(obc),
+				callAs(keysOf(obc), "PUT /photos/cat data"),
+				childtest.Together(remove(obc), hold, objectstoretest.Reachable(reachable)),
+				objectstoretest.Reachable(true),
+				gone(obc),
+			)
+			playAt(t, f, time.Minute, nothingIsKept(), hasItsObject)
+		})
+	}
+}
+
 // In each case the time is over, and the object must survive.
 func TestExpiryHasGuards(t *testing.T) {
 	moved := newClaim("app", "delete", "photos")
 	moved.Namespace = "other"
 	withoutClass := generating("app")
+	brokenGuest := newClaim("guest", "photos", "", "bucketOwner", "nobody")
 	withoutClass.Spec.StorageClassName = "typo"
 	newKey := objectstoretest.Do("another cluster takes the bucket over", func(ctx context.Context, f *objectstoretest.Fixture) error {
 		bucket, err := f.RGW.Bucket(ctx, "photos")
