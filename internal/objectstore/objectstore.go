@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Internal RGW users, named as in Rook. No resource may claim them.
@@ -42,6 +44,9 @@ const (
 	ReasonNoAdminAPI  = "AdminAPIDisabled"
 	ReasonUnreachable = "GatewayUnreachable"
 )
+
+// ReasonSharedWithZones is the reason of the wait that AwaitIntent returns.
+const ReasonSharedWithZones = "SharedWithOtherZones"
 
 const retryAfter = 5 * time.Second
 
@@ -93,6 +98,8 @@ type Connection struct {
 	// advertised name that is signed by one of them or by a system CA.
 	Trust              string
 	InsecureSkipVerify bool
+	// Secondary means that the store serves a CephObjectZone that is not the master of its realm.
+	Secondary bool
 	// LeavesRealm means that the store is being deleted, and is the last one of a secondary zone.
 	LeavesRealm bool
 }
@@ -109,6 +116,9 @@ func (c Connection) Data() map[string][]byte {
 	if c.InsecureSkipVerify {
 		data["insecureSkipVerify"] = []byte("true")
 	}
+	if c.Secondary {
+		data["secondary"] = []byte("true")
+	}
 	if c.LeavesRealm {
 		data["leavesRealm"] = []byte("true")
 	}
@@ -123,6 +133,7 @@ func ParseConnection(data map[string][]byte) Connection {
 		SecretKey:          ceph.NewSecret(string(data["secretKey"])),
 		Trust:              string(data["ca.crt"]),
 		InsecureSkipVerify: string(data["insecureSkipVerify"]) == "true",
+		Secondary:          string(data["secondary"]) == "true",
 		LeavesRealm:        string(data["leavesRealm"]) == "true",
 	}
 }
@@ -144,16 +155,39 @@ type Store struct {
 // LeavesRealm reports whether the store is the last one of a secondary zone, and is being deleted.
 func (s *Store) LeavesRealm() bool { return s.connection.LeavesRealm }
 
-// NeedsNoCleanup reports whether deleted users, accounts and topics are to be left in the store. That is so if its cluster is
-// nil or is being deleted with all data. It is also so if the store leaves its realm, whose other zones would lose them too.
-func (s *Store) NeedsNoCleanup(cluster *cephv1.CephCluster) bool {
-	if s.Object.Spec.IsExternal() {
+// NeedsNoCleanup reports whether what a deleted user, account, topic or notification has in the store is to be left there. That
+// is so if the store's cluster is nil or is being deleted with all data. It is also so if the store leaves its realm, unless
+// obj is meant to go in the other zones too.
+func (s *Store) NeedsNoCleanup(obj kit.Object, cluster *cephv1.CephCluster) bool {
+	switch {
+	case s.Object.Spec.IsExternal():
 		return false
-	}
-	if cluster == nil || s.LeavesRealm() {
+	case cluster == nil:
 		return true
+	case s.LeavesRealm():
+		return !goesInAllZones(obj)
 	}
 	return !cluster.DeletionTimestamp.IsZero() && cluster.Spec.CleanupPolicy.HasDataDirCleanPolicy()
+}
+
+// AwaitIntent returns the wait of a deleted user, account, topic or notification in a secondary zone, or nil.
+//
+// The deletion would reach every zone. It may also be the first step in removing this site, and no delay tells the two apart,
+// because a prune can take any time. So it waits until the store leaves its realm, or obj says that all zones are meant.
+func (s *Store) AwaitIntent(obj kit.Object) *kit.Wait {
+	if !s.connection.Secondary || goesInAllZones(obj) {
+		return nil
+	}
+	return &kit.Wait{
+		Reason: ReasonSharedWithZones, Severity: cephv1.Blocked, BlocksDeletion: true, For: 10 * time.Second,
+		Message: "it still works, because its deletion would reach every zone of the realm, and not only zone " + s.Object.Spec.Zone.Name,
+		Remedy: advice.Do("to remove only this site, delete the zone's stores too").Then("to delete it in all zones").
+			Kubectl(obj.GetNamespace(), "annotate %s %s %s=true", strings.ToLower(kit.KindOf(obj)), obj.GetName(), names.DeleteInAllZonesAnnotation),
+	}
+}
+
+func goesInAllZones(obj kit.Object) bool {
+	return obj.GetAnnotations()[names.DeleteInAllZonesAnnotation] == "true"
 }
 
 // Opener opens stores and keeps their HTTP connections. Controllers share one.

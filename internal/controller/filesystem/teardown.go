@@ -108,7 +108,7 @@ func (c *controller) deletionBlocker(ctx context.Context, filesystem *cephv1.Cep
 		err = findData(ctx, filesystem, cluster, current.MDSMap, users, &data)
 		found = append(found, keptBy(preserveOrCopyOut, data)...)
 
-		if peers := peerNames(&current); len(peers) > 0 {
+		if peers := current.PeerNames(); len(peers) > 0 {
 			const removePeer = "remove the peer from spec.mirroring and wait until it is no longer listed here"
 			peer := kit.Blocker{Kind: "mirroring peer", Names: peers, Remedy: advice.Do(removePeer), Empty: true}
 			found = append(kit.Blockers{peer}, keptBy(removePeer+peerLosesData, found)...)
