@@ -187,8 +187,10 @@ func TestDeletedPVCNamesItsRemedy(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	const wantPrefix = "PersistentVolume ec; deleted PVC shop/data ("
-	if got := found.Blockers().String(); !strings.HasPrefix(got, wantPrefix) || !strings.Contains(got, "volume purge") {
-		t.Errorf("the blockers are %q, want %q followed by the command volume purge", got, wantPrefix)
+	if got, want := found.Blockers().String(), "PersistentVolume ec; deleted PVC shop/data"; got != want {
+		t.Fatalf("the blockers are %q, want %q", got, want)
+	}
+	if got := found.Wait().Others[0].Hint(); !strings.HasPrefix(got, "first undelete") || !strings.Contains(got, "purge them; see "+names.DocsURL+"guides/undelete.md") {
+		t.Errorf("the remedy of the deleted PVC is %q, want it to keep the data first, and to lead to the purge", got)
 	}
 }

@@ -109,7 +109,7 @@ func TestCheck(t *testing.T) {
 			name:  "a store",
 			setup: func(s *scene) { s.addPod(n1, withStore) },
 			want: "EarlierClusterFound: no new cluster is started, because /d on the nodes holds the mon stores of Ceph cluster " + fsid +
-				": mon c on n1, whose OSDs were on the disks of n1; to get that cluster and its volumes back, run kubectl castellan -n ns restore; to start an empty",
+				": mon c on n1, whose OSDs were on the disks of n1; get that cluster and its volumes back: kubectl castellan -n ns restore; otherwise start an empty",
 		},
 		{
 			name: "a store never times out",
@@ -217,7 +217,7 @@ func TestCheck(t *testing.T) {
 				s.elapsed = time.Hour
 				s.cluster.Spec.CleanupPolicy.WipeDevicesFromOtherClusters = true
 			},
-			want: "to start an empty cluster regardless, which WIPES the old disks",
+			want: "otherwise start an empty cluster, which WIPES the old disks",
 		},
 		{
 			name: "the user has deleted a pod",

@@ -271,7 +271,7 @@ func TestPoolWithoutRoomIsCreatedAndGetsItsPGsLater(t *testing.T) {
 		return ""
 	}
 
-	if got := applyAndAutoscale(t, fake, desired)["p"].PGNum; got != 1 || !strings.Contains(warning(), "Pool p has one PG") {
+	if got := applyAndAutoscale(t, fake, desired)["p"].PGNum; got != 1 || !strings.Contains(warning(), "pool p has one PG") {
 		t.Errorf("the pool has %d PGs and the warning %q, want one PG and a warning about it", got, warning())
 	}
 

@@ -13,7 +13,7 @@ import (
 // stateWith returns a cluster with pools of the given IDs. The pool vms is recorded with recordedID and the operator's own
 // flag, unless that ID is 0.
 func stateWith(ids map[string]int, recordedID int) State {
-	state := State{Pools: map[string]pool.Detail{}, Records: map[string]string{}}
+	state := State{Namespace: "ns", Pools: map[string]pool.Detail{}, Records: map[string]string{}}
 	for name, id := range ids {
 		state.Pools[name] = pool.Detail{Name: name, ID: id, FlagsNames: flagNoDelete}
 	}
@@ -37,8 +37,8 @@ func TestLost(t *testing.T) {
 		"a restored record is outdated":     {pools: map[string]int{"vms": 3}, recorded: 2, known: Evidence{ID: 3}},
 		"deleted before it was adopted":     {known: Evidence{ID: 2}, want: "accept-loss=pool-2"},
 		"deleted, and its ID is unknown":    {known: Evidence{Existed: true}, want: "pool vms was deleted or renamed"},
-		"renamed":                           {pools: map[string]int{"old": 2}, recorded: 2, want: "remedy: run kubectl castellan ceph osd pool rename old vms"},
-		"renamed, and its name is taken":    {pools: map[string]int{"old": 2, "vms": 3}, recorded: 2, want: "give the other pool a new name, and then run"},
+		"renamed":                           {pools: map[string]int{"old": 2}, recorded: 2, want: "remedy: give the pool its name back: kubectl castellan -n ns ceph osd pool rename old vms"},
+		"renamed, and its name is taken":    {pools: map[string]int{"old": 2, "vms": 3}, recorded: 2, want: "give the other pool a new name; give the pool its name back"},
 		"renamed to what a shell would run": {pools: map[string]int{"$(id)": 2}, recorded: 2, want: "pool rename NAME vms"},
 	} {
 		got := ""

@@ -124,7 +124,7 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "a block pool's default application is rbd",
 		``, tag, "rbd")
 	spectest.Row(t, "mirroring of an object store's pool is reported as ignored, unlike in Rook",
-		`mirroring: {enabled: true}`, ignoredInObjectStore, "[spec.mirroring applies only to a CephBlockPool.]")
+		`mirroring: {enabled: true}`, ignoredInObjectStore, "[spec.mirroring applies only to a CephBlockPool]")
 	spectest.Row(t, "an erasure coded pool without an algorithm copies Ceph's default profile",
 		`erasureCoded: {dataChunks: 2, codingChunks: 1}`, copiesDefaultProfile, "true")
 	spectest.Row(t, "an edit of pg_num is applied",
