@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -548,4 +549,38 @@ func TestLateWritesLose(t *testing.T) {
 	}
 
 	removeKeepFinalizers(t, c, ns)
+}
+
+// Something undoes the action of every reconcile, and every reconcile writes a record that the controller watches.
+func TestOwnWritesDoNotDefeatTheBackoff(t *testing.T) {
+	testlevel.Integration(t)
+	bench := newRealBench(t, func(opt *kit.Options) { opt.Owns = []kit.Object{&corev1.ConfigMap{}} })
+	var recordWrites atomic.Int64
+	bench.keeper.plan = func(k *Keep, _ keepState) kit.Plan {
+		record := keepConfig(k)
+		record.OwnerReferences = keepDeployment(k).OwnerReferences
+		record.Data["attempt"] = strconv.FormatInt(recordWrites.Add(1), 10)
+		return kit.Plan{Do: []kit.Action{setRooms{k.Name, 2}, kit.Apply{Object: record}}}
+	}
+	bench.create(newKeep(bench.ns, "a", 2))
+
+	// By now the backoff is over two seconds.
+	bench.waitUntil("NotConverging", bench.hasCondition("Ready", metav1.ConditionFalse, kit.ReasonNotConverging))
+	before := recordWrites.Load()
+	time.Sleep(3 * time.Second)
+	if writes := recordWrites.Load() - before; writes > 3 {
+		t.Fatalf("%d writes of the record in 3 s, want at most 3", writes)
+	}
+
+	// Someone else's edit of the record does not wait for the backoff, which has grown to ten seconds or more after these edits.
+	for edit := range 5 {
+		before, started := recordWrites.Load(), time.Now()
+		patch := client.RawPatch(types.MergePatchType, []byte(`{"data":{"edit":"`+strconv.Itoa(edit)+`"}}`))
+		must(t, bench.client.Patch(t.Context(), keepConfig(bench.get()), patch))
+		bench.waitUntil("reconciled", func() bool { return recordWrites.Load() > before })
+		if took := time.Since(started); took > 9*time.Second {
+			t.Fatalf("edit %d was reconciled after %s, want that at once", edit, took)
+		}
+		time.Sleep(300 * time.Millisecond) // lets the reconcile write
+	}
 }

@@ -911,7 +911,7 @@ error: spec.x: no`
 func TestNonConvergenceIsThrottledAndReported(t *testing.T) {
 	bench := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	bench.keeper.plan = func(k *Keep, _ keepState) kit.Plan {
-		return kit.Plan{Do: []kit.Action{setRooms{k.Name, 2}}}
+		return kit.Plan{Do: []kit.Action{setRooms{k.Name, 2}, kit.Apply{Object: keepConfig(k)}}}
 	}
 
 	var last time.Duration

@@ -166,6 +166,7 @@ func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 
 	kind := desired.GetKind()
 	err = p.effect(ctx, "apply", "applying "+name, func(ctx context.Context) error {
+		p.replacing(live)
 		return kube.Apply(ctx, p.env.Client, desired)
 	})
 	if field, ok := kube.ImmutableField(err, kind); ok && live != nil {

@@ -62,6 +62,7 @@ func (p *run) patch(ctx context.Context, patch Patch) error {
 		return p.env.Client.Create(ctx, to, owner)
 	}
 
+	p.replacing(patch.From)
 	var err error
 	if patch.Status {
 		err = p.env.Client.Status().Patch(ctx, to, patch.diff(), owner)

@@ -54,6 +54,7 @@ type Reconciler struct {
 	lastStatusVersion sync.Map
 	// loggedWaits maps a Key to the reason of the wait that was last logged at the normal level.
 	loggedWaits sync.Map
+	ownWrites   ownWrites
 }
 
 // NewReconciler returns a reconciler without a manager, for tests and dry runs. Use Register for
@@ -97,6 +98,7 @@ func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
 		changeBackoff:  workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
 		failureBackoff: workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
 		sentEvents:     newSentEvents(),
+		ownWrites:      ownWrites{byKey: map[Key]lastReconcile{}},
 	}
 }
 
@@ -145,6 +147,8 @@ type run struct {
 	actionFailed bool
 	// actionEvents holds the events of the WithEvent actions that have taken effect.
 	actionEvents []Event
+	// replacedVersions holds the versions of the objects that were overwritten so far; see ownWrites.
+	replacedVersions []string
 
 	// terminatingObject names an object whose deletion the plan is waiting for.
 	terminatingObject string
@@ -238,6 +242,7 @@ func (r *Reconciler) forget(key Key) reconcile.Result {
 	r.failureBackoff.Forget(key)
 	r.lastStatusVersion.Delete(key)
 	r.loggedWaits.Delete(key)
+	r.ownWrites.forget(key)
 	r.env.Memos.all.Delete(memoOwner{r.opt.Name, key})
 	return reconcile.Result{}
 }
@@ -501,6 +506,12 @@ func (p *run) finish(ctx context.Context, result runResult) (reconcile.Result, e
 		p.failureBackoff.Forget(p.key)
 	}
 
+	// When a repetition ends, the events of its last writes may still be waiting for the backoff. A requeue takes their place.
+	eventDelay := p.ownWrites.finished(p.key, Each(result.plan.Do).String(), pause)
+	if pause == 0 && eventDelay > cacheDelay && len(p.replacedVersions) > 0 {
+		pause = cacheDelay
+	}
+
 	transitioned, err := p.report(ctx, result)
 	p.env.Metrics.took(p.opt.Name, "report", time.Since(started))
 	if crash, ok := errors.AsType[*CrashError](err); ok {
@@ -523,8 +534,8 @@ func (p *run) notConverging(result runResult) runResult {
 	msg := "not converging, every reconcile makes another change"
 	if result.err != nil {
 		msg += ": " + result.err.Error()
-	} else if n := len(result.plan.Do); n > 0 {
-		msg += ": " + result.plan.Do[n-1].String()
+	} else if len(result.plan.Do) > 0 {
+		msg += ": " + Each(result.plan.Do).String()
 	}
 
 	result.outcome = waiting

@@ -92,7 +92,7 @@ func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed fun
 		if KindOf(watch.Object) == KindOf(ctl.New()) {
 			enqueue = pendingFirst{enqueue}
 		}
-		build = build.Watches(watch.Object, enqueue, opts...)
+		build = build.Watches(watch.Object, delayOwnWrites{enqueue, &reconciler.ownWrites}, opts...)
 	}
 	for _, s := range opt.Sources {
 		build = build.WatchesRawSource(s)
