@@ -28,6 +28,10 @@ const (
 	// +on=CephCluster, the kinds in a cluster, ObjectBucketClaim, OperatorConfig +polarity=problem
 	ConditionSettingsIgnored = "SettingsIgnored"
 
+	// ConditionCephSettingsApplied is False while Ceph removes, changes or ignores an option of spec.cephConfig. The cluster stays Ready.
+	// +on=CephCluster +polarity=healthy +see=guides/ceph-settings.md#options-without-effect
+	ConditionCephSettingsApplied = "CephSettingsApplied"
+
 	// ConditionOperatorConflict is present while Rook or ceph-csi-operator still runs, or the release of Rook or Ceph
 	// cannot be adopted. Castellan changes nothing meanwhile.
 	// +on=CephCluster, Driver +polarity=problem +see=getting-started/migrate-from-rook.md#3-verify

@@ -17,6 +17,9 @@ func clusterRecipes() []recipe {
 		{link: "guides/block-storage.md#change-the-number-of-copies", run: changeCopies},
 		{link: "guides/block-storage.md#delete-a-pool-or-namespace", run: deletePool, alone: true}, // it undoes all deletions in the namespace
 		{link: "guides/ceph-settings.md#set-an-option", run: setOption, alone: true},
+		{link: "guides/ceph-settings.md#speed-up-a-recovery", run: speedUpRecovery, alone: true},
+		{link: "guides/ceph-settings.md#keep-applications-fast-during-a-recovery", run: preferClients, alone: true},
+		{link: "guides/ceph-settings.md#scrub-less-often", run: scrubLessOften, alone: true},
 		{link: "guides/dashboard.md#reach-the-dashboard-from-outside", run: reachDashboard, alone: true},
 		{link: "guides/csi-drivers.md#mount-volumes-on-tainted-nodes", run: mountOnTaintedNode, alone: true},
 	}
@@ -155,6 +158,37 @@ func setOption(r *reader) {
 
 	r.undoValues(clusterValuesFile)
 	r.await(r.block("config show"), "^0$")
+}
+
+func speedUpRecovery(r *reader) {
+	r.setValues(clusterValuesFile, r.block("high_recovery_ops"))
+	r.await(r.block("osd.0 osd_mclock_profile"), "^high_recovery_ops$")
+
+	// Older posts advise the limit alone, which the OSDs remove.
+	r.setValues(clusterValuesFile, r.block("osd_mclock_override_recovery_settings", `"true"`, `"false"`))
+	r.why("cluster", "osd_mclock_override_recovery_settings")
+
+	r.setValues(clusterValuesFile, r.block("osd_mclock_override_recovery_settings"))
+	r.await(r.block("osd.0 osd_max_backfills"), "^4$")
+
+	r.undoValues(clusterValuesFile)
+	r.await(r.block("osd.0 osd_mclock_profile"), "^balanced$")
+}
+
+func preferClients(r *reader) {
+	r.setValues(clusterValuesFile, r.block("cephConfig"))
+	r.await(r.block("config show"), "^high_client_ops$")
+
+	r.undoValues(clusterValuesFile)
+	r.await(r.block("config show"), "^balanced$")
+}
+
+func scrubLessOften(r *reader) {
+	r.setValues(clusterValuesFile, r.block("cephConfig"))
+	r.await(r.block("config show"), "^2419200")
+
+	r.undoValues(clusterValuesFile)
+	r.await(r.block("config show"), "^604800")
 }
 
 func reachDashboard(r *reader) {

@@ -75,6 +75,10 @@ type Entry struct {
 	// Have goes through three stages: "" until the option is set, setButNotReadBack until the next reconcile reads the
 	// option from Ceph, and then the hash of the value that Ceph reports.
 	Have string `json:"observed,omitempty"`
+	// Restored is when the option was last set again because Ceph had lost its value, in seconds since 1970. Undone means that
+	// Ceph has lost the value once more after that. Both end once Ceph keeps the value; see Change.HoldBackUndone.
+	Restored int64 `json:"restored,omitempty"`
+	Undone   bool  `json:"undone,omitempty"`
 }
 
 // Wants reports whether the entry was recorded for value.
@@ -100,6 +104,10 @@ type Set struct {
 // String implements kit.Action.
 func (s Set) String() string { return "setting " + s.Option.String() }
 
+func (s Set) replacedEvent() kit.Event {
+	return Replaced(s.Option.String(), cmp.Or(s.Value.From, "the spec"))
+}
+
 // Do sends the command. Ceph echoes rejected values, so its error text is dropped for values from
 // Secrets.
 func (s Set) Do(ctx context.Context, commander ceph.Commander) error {
@@ -120,16 +128,21 @@ func isRefusal(err error) bool {
 	return errno == syscall.EINVAL || errno == syscall.ENOENT
 }
 
+// Describe names an option for a message, by the field or object that sets it.
+func Describe(option Option, value Value) string {
+	switch {
+	case value.From == "":
+		return option.String()
+	case strings.Contains(value.From, option.Name):
+		return value.From
+	}
+	return value.From + ": " + option.String()
+}
+
 // refusal describes a rejected option: its source, and Ceph's error unless that could contain a
 // secret.
 func (s Set) refusal(err error) string {
-	from := s.Value.From
-	if from == "" {
-		from = s.Option.String()
-	} else if !strings.Contains(from, s.Option.Name) {
-		from += ": " + s.Option.String()
-	}
-
+	from := Describe(s.Option, s.Value)
 	if s.Value.FromSecret {
 		return from + ": Ceph rejected the option or the value in the Secret"
 	}
@@ -184,7 +197,8 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 		}
 
 		current, present := inCeph[option]
-		entry := Entry{Want: hash(desired), Have: old.Have}
+		entry := old
+		entry.Want = hash(desired)
 		sameAsRecorded := recorded && old.Want == entry.Want
 
 		// Ceph may show the value that was set in a normalized form, and may omit an empty one. Neither is a reason to set
@@ -207,7 +221,7 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 			// Overwriting somebody else's value is reported once. An unchanged entry means that this is a retry.
 			retry := old == entry
 			if present && !retry && !old.wrote(current) {
-				change.Events = append(change.Events, Replaced(option.String(), cmp.Or(want[option].From, "the spec")))
+				change.Events = append(change.Events, Set{option, want[option]}.replacedEvent())
 			}
 		}
 
@@ -227,15 +241,25 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 		}
 	}
 
-	if len(change.Set) > 0 {
-		change.After = maps.Clone(change.Record)
-	}
-	for _, set := range change.Set {
-		change.After[set.Option.String()] = Entry{Want: hash(set.Value.Text.Reveal()), Have: setButNotReadBack}
-	}
-
+	change.After = change.recordAfter()
 	slices.SortFunc(change.Remove, func(a, b Remove) int { return byName(a.Option, b.Option) })
 	return change
+}
+
+// recordAfter returns the value of Change.After.
+func (c Change) recordAfter() Record {
+	if len(c.Set) == 0 {
+		return nil
+	}
+
+	after := maps.Clone(c.Record)
+	for _, set := range c.Set {
+		entry := after[set.Option.String()]
+		entry.Want = hash(set.Value.Text.Reveal())
+		entry.Have = setButNotReadBack
+		after[set.Option.String()] = entry
+	}
+	return after
 }
 
 // yieldDefaults returns copies of want and record in which the operator's defaults give way to other values:
@@ -345,11 +369,15 @@ func (Apply) Kind() string { return "config" }
 
 // Do sends each command as a separate effect.
 func (s Apply) Do(ctx context.Context, commander ceph.Commander) error {
-	var refused []string
+	var refused kit.Plan // only its Wait is used
 	for _, set := range s.Set {
 		err := kit.Step(ctx, "config", set.String(), func(ctx context.Context) error { return set.Do(ctx, commander) })
 		if isRefusal(err) {
-			refused = append(refused, set.refusal(err))
+			refused.Await(&kit.Wait{
+				Reason: "CephRefusesSetting", Severity: cephv1.Blocked, For: time.Minute,
+				Message: set.refusal(err),
+				Remedy:  advice.Do("correct or remove the option"),
+			})
 		} else if err != nil {
 			return err
 		}
@@ -362,9 +390,8 @@ func (s Apply) Do(ctx context.Context, commander ceph.Commander) error {
 		}
 	}
 
-	if len(refused) > 0 {
-		return kit.Waiting(kit.Wait{Reason: "CephRefusesSetting", Message: strings.Join(refused, "; "),
-			Remedy: advice.Do("correct or remove the option"), Severity: cephv1.Blocked, For: time.Minute})
+	if refused.Wait != nil {
+		return kit.Waiting(*refused.Wait)
 	}
 	return nil
 }

@@ -35,6 +35,9 @@ import (
 // OptionsRecord holds the options that the operator has set.
 const OptionsRecord = record.InSecret[options.Record]("rook-ceph-config-record")
 
+// recheck is how soon the options are read again after one has changed, to notice whether the daemons remove it.
+const recheck = 5 * time.Second
+
 // Controller reconciles Ceph configuration.
 type Controller struct{ access.Reader }
 
@@ -303,8 +306,9 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		plan.Next = min(plan.Next, peeringLeft)
 	}
 
-	change := options.Compare(want, observed.Current, record)
+	change := options.Compare(want, observed.Current, record).HoldBackUndone(record, observed.Now)
 	plan.Events = change.Events
+	plan.Conditions = []kit.Condition{settingsApplied(cl, observed, want, change.Record)}
 	if observed.Bootstrapping.inProgress(change.Record) {
 		plan.Next = bootstrapRequeue
 	}
@@ -325,6 +329,7 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	// The record is written before the options, so that a crash leaves no option that the operator has forgotten.
 	if !maps.Equal(change.Record, observed.Record) {
 		plan.Apply = append(plan.Apply, cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(change.Record)))
+		plan.Next = min(plan.Next, recheck)
 	}
 
 	if observed.Release != "" && observed.Release != observed.OSDMap.RequireOSDRelease {

@@ -129,10 +129,11 @@ func TestRefusedSettings(t *testing.T) {
 	if !ok {
 		t.Fatalf("error = %v, want a wait", err)
 	}
-	want := "spec.cephConfigFromSecret[global][bad secret]: global bad_secret: Ceph rejected the option or the value in the Secret; " +
-		"spec.cephConfig[osd][bad_plain]: error parsing value: expected integer, got: 'many'; " +
-		"ConfigMap rook-config-override-n1: osd/host:n1 bad_node: error parsing value: expected integer, got: 'few'"
-	if diff := cmp.Diff(want, wait.Wait.Message); diff != "" {
+	const remedy = " (remedy: correct or remove the option)"
+	want := "spec.cephConfigFromSecret[global][bad secret]: global bad_secret: Ceph rejected the option or the value in the Secret" + remedy + "; also: " +
+		"spec.cephConfig[osd][bad_plain]: error parsing value: expected integer, got: 'many'" + remedy + "; also: " +
+		"ConfigMap rook-config-override-n1: osd/host:n1 bad_node: error parsing value: expected integer, got: 'few'" + remedy
+	if diff := cmp.Diff(want, kit.Describe(wait.Wait.Problems()...)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if !wait.Wait.NeedsPerson() || strings.Contains(fmt.Sprintf("%v %+v", err, apply), "canary") {
