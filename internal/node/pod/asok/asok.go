@@ -6,6 +6,7 @@
 package asok
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -64,6 +65,10 @@ func Query(path, prefix string, timeout time.Duration) ([]byte, error) {
 
 // Probe is a liveness check. It returns an error unless the daemon answers its status command within timeout.
 func Probe(daemonType, id string, timeout time.Duration) error {
+	return probe(Path(daemonType, id), daemonType, id, timeout)
+}
+
+func probe(path, daemonType, id string, timeout time.Duration) error {
 	prefix := "status"
 	switch daemonType {
 	case "mon":
@@ -74,9 +79,15 @@ func Probe(daemonType, id string, timeout time.Duration) error {
 		prefix = "version"
 	}
 
-	out, err := Query(Path(daemonType, id), prefix, timeout)
+	out, err := Query(path, prefix, timeout)
 	if err != nil {
 		return err
+	}
+
+	// An OSD opens its socket first, and registers its commands only once it has read its store. Until then it answers with
+	// EINVAL, in plain text.
+	if bytes.HasPrefix(out, []byte("ERROR: (22)")) {
+		return fmt.Errorf("%s.%s is still starting", daemonType, id)
 	}
 	if !json.Valid(ceph.StandardJSON(out)) {
 		return fmt.Errorf("%s.%s answers %q with something that is not JSON", daemonType, id, prefix)

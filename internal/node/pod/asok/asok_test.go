@@ -54,6 +54,18 @@ func TestQuery(t *testing.T) {
 	}
 }
 
+func TestProbeTellsAStartFromAFault(t *testing.T) {
+	for reply, want := range map[string]string{
+		"ERROR: (22) Invalid argument\nunknown command prefix status\n": "osd.2 is still starting",
+		"garbage": `osd.2 answers "status" with something that is not JSON`,
+	} {
+		err := probe(serve(t, func(string) []byte { return framed(reply) }), "osd", "2", time.Minute)
+		if err == nil || err.Error() != want {
+			t.Errorf("the probe of %q fails with %v, want %q", reply, err, want)
+		}
+	}
+}
+
 func TestQueryFails(t *testing.T) {
 	cases := map[string]func(string) []byte{
 		"cut off": func(string) []byte { return framed(`{"state":"leader"}`)[:9] },
