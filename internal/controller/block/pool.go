@@ -77,6 +77,9 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 		return observed, err
 	}
 	observed.AddStatus(ctx, cluster.Object, cluster.Pods.CephVersion)
+	if err := observed.AddNodes(ctx, c.reader.Cache, cluster.Object, cluster.Settings.HostnameLabel, desired); err != nil {
+		return observed, err
+	}
 	current, exists := observed.Pool(desired.Name)
 	if observed.OtherOwner, err = c.otherUser(ctx, obj, current); err != nil {
 		return observed, err

@@ -124,6 +124,9 @@ func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesys
 		return observed, err
 	}
 	observed.pools.AddStatus(ctx, cluster.Object, cluster.Pods.CephVersion)
+	if err := observed.pools.AddNodes(ctx, c.reader.Cache, cluster.Object, cluster.Settings.HostnameLabel, desiredPools(filesystem)...); err != nil {
+		return observed, err
+	}
 
 	if observed.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
 		return observed, err

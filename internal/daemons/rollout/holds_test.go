@@ -173,7 +173,7 @@ func TestFloatingTagDoesNotBlockNewDaemons(t *testing.T) {
 
 func TestNothingRestartsWithoutItsNetwork(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b c")
-	w.Cluster.Status.Components = map[string]cephv1.ComponentStatus{names.ComponentNetwork: {Reason: network.ReasonNoAttachment}}
+	w.Cluster.Status.Components = map[string]cephv1.ComponentStatus{names.ComponentNetwork: {State: cephv1.ComponentBlocked, Reason: network.ReasonNoAttachment}}
 	w.setImage("v2")
 	w.expect("", network.ReasonNoAttachment)
 	w.Cluster.Status.Components = nil

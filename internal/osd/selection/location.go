@@ -24,6 +24,16 @@ var levels = []struct{ crush, label string }{
 	{"pdu", "topology.rook.io/pdu"}, {"row", "topology.rook.io/row"}, {"rack", "topology.rook.io/rack"}, {"chassis", "topology.rook.io/chassis"},
 }
 
+// LabelOf returns the node label that sets a CRUSH bucket type, or "" if none does.
+func LabelOf(bucketType string) string {
+	for _, level := range levels {
+		if level.crush == bucketType {
+			return level.label
+		}
+	}
+	return ""
+}
+
 // bucketName returns the name of the CRUSH bucket for a node's name or a label's value: dots become dashes.
 func bucketName(value string) string { return podspec.HostLabel(value) }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/record"
+	"github.com/castellan-storage/castellan/internal/osd/selection"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/validate/poolparams"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
@@ -103,6 +104,8 @@ type State struct {
 	MgrVersion release.Version
 	// Installing is true while a new cluster gets its first OSDs. See AddStatus.
 	Installing bool
+	// Labelled holds the location that its node's labels give each CRUSH host, by the host's name. See AddNodes.
+	Labelled map[string]selection.Location
 }
 
 // installationTime limits State.Installing, so that one disk that never arrives does not hold back the pools for good.

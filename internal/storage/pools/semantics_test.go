@@ -135,8 +135,11 @@ func TestRookSemantics(t *testing.T) {
 
 // carryOut sends the Ceph commands of an action, which is a change or a kit.Each of them.
 func carryOut(ctx context.Context, c ceph.Commander, action kit.Action) error {
-	if withEvent, ok := action.(kit.WithEvent); ok {
-		action = withEvent.Then
+	switch wrapper := action.(type) {
+	case kit.WithEvent:
+		return carryOut(ctx, c, wrapper.Then)
+	case kit.Confirmed:
+		return carryOut(ctx, c, wrapper.Then)
 	}
 	each, ok := action.(kit.Each)
 	if !ok {

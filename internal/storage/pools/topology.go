@@ -143,28 +143,17 @@ func (s State) checkTopology(desired Desired) *kit.Wait {
 		return wait
 	}
 
-	field := "replicated.size"
-	needed := desired.size()
-	if desired.Spec.IsErasureCoded() {
-		field = "erasureCoded"
-	}
-
 	// Data is moved only to a rule that can place every replica. Otherwise it is enough that the pool can serve I/O, even
 	// if it is undersized.
+	needed := desired.size()
 	if !moves {
 		needed = desired.minSize()
 	}
 
 	placeable := s.placeableReplicas(rule)
 	if placeable < needed {
-		remedy := advice.Do("add OSDs in more failure domains, or change %s.failureDomain", desired.path())
-		if desired.Spec.IsReplicated() && placeable >= 3 { // with two copies, Ceph accepts writes to a single one
-			remedy = advice.Do("set %s.replicated.size to %d, or add OSDs in more failure domains", desired.path(), placeable)
-		}
-		if desired.Spec.IsErasureCoded() && !exists && placeable >= 3 { // the smallest code has three chunks
-			remedy = advice.Do("give %s.erasureCoded at most %d chunks in total, or add OSDs in more failure domains", desired.path(), placeable)
-		}
-		return s.lacksOSDs(desired, field, describeShortage(desired.Name, rule, desired.size(), placeable), remedy)
+		field, problem := s.shortage(desired, rule, desired.size())
+		return s.lacksOSDs(desired, field, problem.Message, problem.Remedy)
 	}
 	if placeable < desired.number("min_size") {
 		return s.lacksOSDs(desired, "parameters.min_size",
@@ -172,10 +161,6 @@ func (s State) checkTopology(desired Desired) *kit.Wait {
 			advice.Do("set it to at most %d, or add OSDs in more failure domains", placeable))
 	}
 	return nil
-}
-
-func describeShortage(poolName string, rule crush.Rule, size, placeable int) string {
-	return fmt.Sprintf("pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s)", poolName, size, placeable, describe(rule, size))
 }
 
 // refuse returns the wait for a field of the pool that the CRUSH map cannot satisfy.
@@ -188,11 +173,14 @@ func (d Desired) refuse(field, message string, remedy advice.Remedy) *kit.Wait {
 }
 
 // lacksOSDs is Desired.refuse for a problem that more OSDs can solve. The OSDs of a new cluster appear one by one, so a new
-// pool gets the reason ReasonNoOSDs, and does not count as invalid.
+// pool gets the reason ReasonNoOSDs, and does not count as invalid. Nobody has to act until the installation is over.
 func (s State) lacksOSDs(desired Desired, field, message string, remedy advice.Remedy) *kit.Wait {
 	wait := desired.refuse(field, message, remedy)
 	if _, exists := s.Pools[desired.Name]; !exists {
 		wait.Reason = ReasonNoOSDs
+	}
+	if s.Installing {
+		wait.Severity = cephv1.Waiting
 	}
 	return wait
 }
@@ -255,19 +243,14 @@ func (s State) shortageWarning(desired Desired) *cephv1.Problem {
 		rule = s.desiredRule(desired)
 	}
 
-	placeable := s.placeableReplicas(rule)
-	if !ruleKnown || placeable >= size {
+	// The missing OSDs of a new cluster may be on their way.
+	if !ruleKnown || s.placeableReplicas(rule) >= size || s.Installing {
 		return nil
 	}
 
-	remedy := advice.Do("add OSDs in another failure domain")
-	if desired.Spec.IsReplicated() && !s.Stretch && placeable >= 3 { // with two copies, Ceph accepts writes to a single one
-		remedy = remedy.Then("or set %s.replicated.size to %d", desired.path(), placeable)
-	}
-	return &cephv1.Problem{
-		Message: describeShortage(desired.Name, rule, size, placeable) + ", so its PGs never become clean, which can hold up drains and OSD updates",
-		Remedy:  remedy,
-	}
+	_, problem := s.shortage(desired, rule, size)
+	problem.Message += "; its PGs never become clean, which can hold up drains and OSD updates"
+	return &problem
 }
 
 // unprotectedWritesWarning returns the problem for names.ConditionRedundancyReduced about an existing pool that has redundancy,

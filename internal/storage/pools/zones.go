@@ -38,13 +38,7 @@ func (s State) spreadsOverZones(desired Desired) bool {
 
 	// Every OSD must be in a zone, because CRUSH gives up a replica for which it has picked a host outside them.
 	tree := subtree(s.rootAndClass(desired))
-	outside := s.domains(tree, "osd")
-	for _, bucket := range s.Crush.Buckets {
-		if bucket.TypeName == zoneType {
-			outside = outside.Difference(s.domains(bucket.Name, "osd"))
-		}
-	}
-	return outside.Len() == 0 && s.domains(tree, zoneType).Len() >= desired.zonesNeeded()
+	return s.outside(tree, "osd", zoneType).Len() == 0 && s.domains(tree, zoneType).Len() >= desired.zonesNeeded()
 }
 
 // awaitZones holds back a new pool while the cluster's OSDs still appear, zone by zone.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
@@ -16,6 +18,8 @@ type zonedCluster struct {
 	hosts      int
 	desired    Desired
 	installing bool
+	// nodes is nil if the test has none.
+	nodes client.Reader
 }
 
 func newZonedCluster(t *testing.T, zones ...string) *zonedCluster {
@@ -47,6 +51,11 @@ func (c *zonedCluster) settle() (last kit.Plan, domain string) {
 			c.t.Fatal(err)
 		}
 		state.Installing = c.installing
+		if c.nodes != nil {
+			if err := state.AddNodes(c.t.Context(), c.nodes, &cephv1.CephCluster{}, "", c.desired); err != nil {
+				c.t.Fatal(err)
+			}
+		}
 		if have, exists := state.Pool(c.desired.Name); exists {
 			_, domain = state.Placement(have)
 		}

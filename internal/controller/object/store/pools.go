@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -109,7 +110,7 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 	s.pools, err = pools.Observe(ctx, cluster.Ceph, cluster.Object, s.ownPools()...)
 	s.pools.AddStatus(ctx, cluster.Object, cluster.Pods.CephVersion)
 	s.pools.Releasing = !owner.GetDeletionTimestamp().IsZero()
-	return err
+	return cmp.Or(err, s.pools.AddNodes(ctx, from, cluster.Object, cluster.Settings.HostnameLabel, s.ownPools()...))
 }
 
 // findNeighbors returns which pools the resources other than owner need, and whether one of them decides the root pool's
