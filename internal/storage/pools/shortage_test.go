@@ -108,3 +108,17 @@ func TestMissingOSDsOfANewClusterAreNoProblem(t *testing.T) {
 		t.Errorf("after the installation, the plan is %s, want a warning", plan)
 	}
 }
+
+func TestUnknownNameGetsTheKnownOnes(t *testing.T) {
+	for want, spec := range map[string]cephv1.PoolSpec{
+		"name a root that exists: default": {CrushRoot: "defualt"},
+		"name a class that exists: ssd":    {DeviceClass: "nvme"},
+	} {
+		cluster := newZonedCluster(t, "", "", "")
+		cluster.desired.Spec.CrushRoot = spec.CrushRoot
+		cluster.desired.Spec.DeviceClass = spec.DeviceClass
+		if plan, _ := cluster.settle(); !strings.HasSuffix(plan.Wait.Hint(), want) {
+			t.Errorf("wait = %s, want its remedy to end with %q", plan.Wait, want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -190,7 +191,7 @@ func (s State) unknownName(desired Desired) *kit.Wait {
 	root, class := s.rootAndClass(desired)
 	if !slices.ContainsFunc(s.Crush.Buckets, func(b crush.Bucket) bool { return b.Name == root }) {
 		return s.lacksOSDs(desired, "crushRoot", "root item "+root+" does not exist",
-			advice.Do("name a root that exists").Plugin(s.Namespace, "ceph osd tree"))
+			advice.Do("name a root that exists: %s", advice.List(s.roots(), ", ")))
 	}
 	if domain := s.failureDomain(desired); !s.hasType(domain) {
 		return desired.refuse("failureDomain", "unknown type "+domain, advice.Do("use a CRUSH type such as osd, host, rack or zone"))
@@ -210,10 +211,34 @@ func (s State) unknownName(desired Desired) *kit.Wait {
 	for _, c := range classes {
 		if c.class != "" && s.domains(subtree(root, c.class), "osd").Len() == 0 {
 			return s.lacksOSDs(desired, c.field, "device class "+c.class+" does not exist under root "+root,
-				advice.Do("add OSDs of that class, or name a class that exists").Plugin(s.Namespace, "osd ls"))
+				advice.Do("add OSDs of that class, or name a class that exists: %s", cmp.Or(advice.List(s.classesUnder(root), ", "), "there is none")))
 		}
 	}
 	return nil
+}
+
+// roots returns the sorted names of the CRUSH roots, without the shadow roots of the device classes.
+func (s State) roots() []string {
+	roots := sets.New[string]()
+	for _, bucket := range s.Crush.Buckets {
+		if bucket.TypeName == "root" {
+			name, _, _ := strings.Cut(bucket.Name, "~")
+			roots.Insert(name)
+		}
+	}
+	return sets.List(roots)
+}
+
+// classesUnder returns the sorted device classes of the OSDs that take data under a root.
+func (s State) classesUnder(root string) []string {
+	osds := s.domains(root, "osd")
+	classes := sets.New[string]()
+	for _, device := range s.Crush.Devices {
+		if osds.Has(device.ID) {
+			classes.Insert(device.Class)
+		}
+	}
+	return sets.List(classes.Delete(""))
 }
 
 // shortageWarning returns the problem for names.ConditionRedundancyReduced about a pool that lacks failure domains, or nil.
