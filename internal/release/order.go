@@ -2,7 +2,6 @@ package release
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -103,15 +102,4 @@ func (r Running) count(t names.DaemonType, v Version) int {
 		}
 	}
 	return n
-}
-
-// Next returns the first type, in upgrade order, with daemons not running target. It returns false
-// if the upgrade is complete.
-func Next(target Version, running Running) (names.DaemonType, bool) {
-	for _, t := range slices.SortedFunc(maps.Keys(running), byOrder) {
-		if running.Count(t) > 0 && !running.AllAt(t, target) {
-			return t, true
-		}
-	}
-	return "", false
 }

@@ -2,7 +2,9 @@ package release
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -149,12 +151,12 @@ func TestMayStartSafety(t *testing.T) {
 	}
 }
 
-// An upgrade that follows Next and respects the gates always completes.
+// An upgrade that follows the order and respects the gates always completes.
 func TestUpgradeCompletes(t *testing.T) {
 	running := Running{names.Mon: at(squid, 3), names.Mgr: at(squid, 2), names.OSD: at(squid, 4), names.MDS: at(squid, 2), names.RGW: at(squid, 1)}
 	var order []names.DaemonType
 	for step := 0; ; step++ {
-		typ, more := Next(tentacle, running)
+		typ, more := nextToUpgrade(tentacle, running)
 		if !more {
 			break
 		}
@@ -162,7 +164,7 @@ func TestUpgradeCompletes(t *testing.T) {
 			t.Fatalf("the upgrade is not complete after 20 steps: %v", running)
 		}
 		if gate := MayStart(typ, tentacle, running); !gate.Open {
-			t.Fatalf("Next names %s, whose gate is shut: %s", typ, gate.Message(typ, tentacle))
+			t.Fatalf("the next type is %s, whose gate is shut: %s", typ, gate.Message(typ, tentacle))
 		}
 		if len(order) == 0 || order[len(order)-1] != typ {
 			order = append(order, typ)
@@ -222,4 +224,15 @@ func TestRequireOSDRelease(t *testing.T) {
 			t.Errorf("%s: %q, want %q", tc.title, got, tc.want)
 		}
 	}
+}
+
+// nextToUpgrade returns the first type, in upgrade order, with daemons not running target. It returns false
+// if the upgrade is complete.
+func nextToUpgrade(target Version, running Running) (names.DaemonType, bool) {
+	for _, t := range slices.SortedFunc(maps.Keys(running), byOrder) {
+		if running.Count(t) > 0 && !running.AllAt(t, target) {
+			return t, true
+		}
+	}
+	return "", false
 }

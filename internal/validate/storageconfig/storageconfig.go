@@ -100,12 +100,6 @@ func Parse(config map[string]string) (Settings, []validate.Problem) {
 	return settings, problems
 }
 
-// Check returns the problems that Parse finds.
-func Check(config map[string]string) []validate.Problem {
-	_, problems := Parse(config)
-	return problems
-}
-
 // set parses a value into the field for key. problem is empty if the value is valid. hint describes a valid value,
 // and is returned in either case. known is false for an unknown key.
 func (s *Settings) set(key, value string) (problem, hint string, known bool) {

@@ -126,9 +126,6 @@ func TestParse(t *testing.T) {
 			if tc.problemText != "" && !strings.Contains(validate.Join(problems), tc.problemText) {
 				t.Errorf("want %q in %q", tc.problemText, validate.Join(problems))
 			}
-			if diff := cmp.Diff(problems, Check(tc.config)); diff != "" {
-				t.Errorf("Check differs from Parse:\n%s", diff)
-			}
 		})
 	}
 }
