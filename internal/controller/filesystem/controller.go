@@ -124,6 +124,9 @@ func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesys
 	if err != nil {
 		return observed, err
 	}
+	if err := observed.pools.AddNodes(ctx, c.reader.Cache, cluster.Object, cluster.Settings.HostnameLabel, desiredPools(filesystem)...); err != nil {
+		return observed, err
+	}
 
 	if observed.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
 		return observed, err

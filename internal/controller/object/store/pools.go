@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -108,7 +109,7 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 	s.neighbors = s.findNeighbors(owner, blockPools.Items)
 	s.pools, err = pools.ObserveForPlan(ctx, cluster.Ceph, cluster.Object, cluster.Pods.CephVersion, s.ownPools()...)
 	s.pools.Releasing = !owner.GetDeletionTimestamp().IsZero()
-	return err
+	return cmp.Or(err, s.pools.AddNodes(ctx, from, cluster.Object, cluster.Settings.HostnameLabel, s.ownPools()...))
 }
 
 // findNeighbors returns which pools the resources other than owner need, and whether one of them decides the root pool's
