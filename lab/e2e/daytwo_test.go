@@ -176,7 +176,7 @@ func (d dayTwo) oneAddress(t *testing.T) {
 // allAddresses runs the command that the condition names.
 func (d dayTwo) allAddresses(t *testing.T) {
 	d.readdress(t, "node1", "node2", "node3")
-	command := d.monsSay(t, "(?:node .* from .* to .*){3}kubectl castellan (mons restore-quorum \\w+)")[1]
+	command := d.monsSay(t, "(?:node .* from .* to .*){3}kubectl castellan -n \\S+ (mons restore-quorum \\w+)")[1]
 	fmt.Print(d.expect(t, "", "why cluster", 0, command))
 	d.why(t, "mon."+strings.Fields(command)[2], command)
 	begun := time.Now()

@@ -22,7 +22,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/kube"
+	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	clustercmd "github.com/castellan-storage/castellan/internal/plugin/cluster"
 	"github.com/castellan-storage/castellan/internal/plugin/restoredeleted"
@@ -238,6 +240,23 @@ func TestMonRepairRefusals(t *testing.T) {
 	// The user lacks a permission.
 	w.denied = "services"
 	w.refuses("must delete services", restoreQuorum)
+}
+
+// The node of mon a was reinstalled. Keeping that mon would remove the only mon that has a store.
+func TestRestoreQuorumRefusesAMonWithoutAStore(t *testing.T) {
+	w := withoutQuorum(t)
+	lostStore := fmt.Sprintf(`{"status":{"initContainerStatuses":[{"name":%q,"lastState":{"terminated":{"exitCode":%d}}}]}}`,
+		monspec.StoreContainer, monmap.ExitStoreGone)
+
+	w.patch(w.get[corev1.Pod]("rook-ceph-mon-a-x"), lostStore)
+	w.refuses("mon a has lost its store: mon b does not run, but may still have its store", restoreQuorum)
+
+	w.patch(w.get[appsv1.Deployment]("rook-ceph-mon-b"), `{"status":{"readyReplicas":1}}`)
+	w.refuses("mon b still has its store, so run `mons restore-quorum b`", restoreQuorum)
+
+	w.patch(w.get[corev1.Pod]("rook-ceph-mon-b-x"), lostStore)
+	w.refuses("no other mon has an up-to-date store, so run `mons rebuild`", restoreQuorum)
+	w.expectDaemons(allDaemons)
 }
 
 // Three things are wrong at once: the node of mon a is lost, the disk of osd.1 is another cluster's, and the filesystem has a

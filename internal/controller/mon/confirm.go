@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/mon/spec"
 )
 
 // Observe may be seconds old when a step runs. The checks in this file repeat the decisive reads just before a step that
@@ -111,7 +112,7 @@ func (c *Controller) confirmStoreGone(ctx context.Context, cl *cephv1.CephCluste
 	if err != nil {
 		return nil, fmt.Errorf("checking whether %s: %w", check, err)
 	}
-	if !found || !storeGone(&pod) {
+	if !found || !spec.StoreGone(&pod) {
 		wait.Message = "the pod of mon " + check.Mon + " no longer reports that its store is gone"
 		return wait, nil
 	}

@@ -114,6 +114,8 @@ type Observed struct {
 	EmptyPVCs map[string]*corev1.PersistentVolumeClaim
 	// KeptPVCs holds, by mon ID, the PVCs on which mons stay. They are expanded and compared with their volumeClaimTemplate.
 	KeptPVCs map[string]*corev1.PersistentVolumeClaim
+	// UnusedPVCs holds a warning for each PVC whose mon has left the cluster.
+	UnusedPVCs []cephv1.Problem
 	// Expandable holds the StorageClasses that allow expansion. It is read only if spec.mon has a volumeClaimTemplate.
 	Expandable map[string]bool
 	// OutOfQuorum is how many listed mons are out of quorum.
@@ -237,6 +239,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 	if err := c.readKeptPVCs(ctx, cl, &observed); err != nil {
+		return Observed{}, err
+	}
+	if observed.UnusedPVCs, err = c.findUnusedPVCs(ctx, observed.State); err != nil {
 		return Observed{}, err
 	}
 

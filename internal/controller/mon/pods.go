@@ -99,49 +99,23 @@ func (s *Observed) addMonPod(cl *cephv1.CephCluster, pod *corev1.Pod) {
 		mon.Started = cmp.Or(monStartTime(pod), mon.Started)
 		mon.StoreForeign = cmp.Or(mon.StoreForeign, storeForeign(pod))
 		mon.Crashed = mon.Crashed || diagnosis.Crashed != ""
-		if storeGone(pod) {
+		if spec.StoreGone(pod) {
 			s.LostStorePods[id] = pod
 			mon.StoreGone = true
-			mon.StoreCorrupt = storeCorrupt(pod)
+			mon.StoreCorrupt = spec.StoreCorrupt(pod)
 			mon.Node = pod.Spec.NodeName
 			mon.PodCreated = pod.CreationTimestamp.Time
 		}
 	})
 }
 
-// storeGone reports whether the pod has no usable store: its init container has refused to recreate a lost store, or its mon has
-// found a corrupt one.
-func storeGone(pod *corev1.Pod) bool {
-	end := lastStoreInitExit(pod)
-	missing := end != nil && end.ExitCode == monmap.ExitStoreGone
-	return missing || storeCorrupt(pod)
-}
-
-// storeCorrupt reports whether the pod's mon could not open its store when it last tried.
-func storeCorrupt(pod *corev1.Pod) bool {
-	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
-		end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
-		return !c.Ready && end != nil && monmap.Corrupt(end.Message)
-	})
-}
-
 // storeForeign returns the message of a new mon's pod that found another cluster's store, or "".
 func storeForeign(pod *corev1.Pod) string {
-	end := lastStoreInitExit(pod)
+	end := spec.LastStoreInitExit(pod)
 	if end == nil || end.ExitCode != monmap.ExitStoreForeign {
 		return ""
 	}
 	return cmp.Or(strings.TrimSpace(end.Message), "a new mon has found the store of another cluster")
-}
-
-// lastStoreInitExit returns the latest termination of the store init container, or nil.
-func lastStoreInitExit(pod *corev1.Pod) *corev1.ContainerStateTerminated {
-	for _, c := range pod.Status.InitContainerStatuses {
-		if c.Name == spec.StoreContainer {
-			return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
-		}
-	}
-	return nil
 }
 
 // monStartTime returns when the pod's running mon container started, or zero.
@@ -184,7 +158,7 @@ func podChanged() predicate.Predicate {
 		}
 
 		schedulingChanged := before.Spec.NodeName != after.Spec.NodeName || kube.Unschedulable(before) != kube.Unschedulable(after)
-		storeChanged := storeGone(before) != storeGone(after) || storeForeign(before) != storeForeign(after)
+		storeChanged := spec.StoreGone(before) != spec.StoreGone(after) || storeForeign(before) != storeForeign(after)
 		return schedulingChanged || podReady(before) != podReady(after) || storeChanged
 	}})
 }

@@ -57,7 +57,7 @@ func TestPodReportsLostStore(t *testing.T) {
 		"it has failed for another reason":    {states: initStates{current: exited(1)}},
 		"it has not run":                      {},
 	} {
-		if got := storeGone(monPodWithInit("b", c.states)); got != c.want {
+		if got := spec.StoreGone(monPodWithInit("b", c.states)); got != c.want {
 			t.Errorf("%s: storeGone = %t, want %t", name, got, c.want)
 		}
 	}

@@ -3,13 +3,17 @@ package mon
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/pvctemplate"
@@ -58,7 +62,7 @@ func (c *Controller) readKeptPVCs(ctx context.Context, cl *cephv1.CephCluster, o
 }
 
 // planVolumes expands the mons' PVCs to the size of their templates, and returns the condition that names the
-// remaining differences. It needs neither a quorum nor the disruption budget: it stops no mon, and a full
+// remaining differences and the unused PVCs. It needs neither a quorum nor the disruption budget: it stops no mon, and a full
 // volume may be why a mon is down.
 func (s *Observed) planVolumes(cl *cephv1.CephCluster) (expansions kit.Each, condition kit.Condition) {
 	var differences []cephv1.Problem
@@ -92,7 +96,38 @@ func (s *Observed) planVolumes(cl *cephv1.CephCluster) (expansions kit.Each, con
 			differences = append(differences, problem)
 		}
 	}
-	return expansions, kit.Reporting(names.ConditionMonVolumesApplied, differences...)
+	return expansions, kit.Reporting(names.ConditionMonVolumesApplied, append(differences, s.UnusedPVCs...)...)
+}
+
+// findUnusedPVCs returns a warning for each PVC of a mon that has left the cluster, as after a repair or a restore. It returns
+// none unless all mons are in quorum, because any store may be needed until then.
+func (c *Controller) findUnusedPVCs(ctx context.Context, state plan.State) (problems []cephv1.Problem, _ error) {
+	ids := state.List.IDs()
+	someAreOut := slices.ContainsFunc(ids, func(id string) bool { return !state.Mons[id].InQuorum })
+	if len(ids) < state.Spec.Count || someAreOut {
+		return nil, nil
+	}
+
+	pvcs, err := kube.List(ctx, c.Cache, &corev1.PersistentVolumeClaimList{}, client.InNamespace(state.Namespace), client.MatchingLabels{"app": spec.App})
+	if err != nil {
+		return nil, fmt.Errorf("listing the mons' PVCs: %w", err)
+	}
+	slices.SortFunc(pvcs.Items, func(a, b corev1.PersistentVolumeClaim) int { return strings.Compare(a.Name, b.Name) })
+
+	for _, pvc := range pvcs.Items {
+		// State.Mons has every mon that is listed, is in the monmap, or has another object.
+		id := pvc.Labels["mon"]
+		_, isKnown := state.Mons[id]
+		if isKnown || id == state.List.Placing || pvc.Name != spec.Name(id) || pvc.DeletionTimestamp != nil {
+			continue
+		}
+		problems = append(problems, cephv1.Problem{
+			Reason: "PVCUnused", Severity: cephv1.Warning,
+			Message: "PVC " + pvc.Name + " is no longer used, because mon " + id + " has left the cluster",
+			Remedy:  advice.Do("once the cluster is healthy, delete it with that mon's old store").Kubectl(state.Namespace, "delete pvc %s", pvc.Name),
+		})
+	}
+	return problems, nil
 }
 
 // otherDifference says how a mon's PVC differs from its template apart from the size, or returns nil. It has a remedy

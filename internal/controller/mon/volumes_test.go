@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -34,14 +35,14 @@ func TestPVCsFollowTheirTemplate(t *testing.T) {
 		"smaller": {
 			class:       "fast",
 			after:       template("fast", "5Gi"),
-			wantMessage: "cannot shrink from 10Gi to 5Gi; restore the size, or run kubectl castellan mons move a",
+			wantMessage: "cannot shrink from 10Gi to 5Gi; restore the size, or move its mon (remedy: to give it a new PVC: kubectl castellan -n rook-ceph mons move a)",
 		},
 		"no size":                   {class: "fast", after: onPVCs},
 		"larger, but the mons move": {class: "fast", after: template("fixed", "50Gi")},
 		"a label": {
 			class:       "fast",
 			after:       detailedTemplate("fast", "10Gi", "labels: {team: a, app: other}", ""),
-			wantMessage: "lacks the template's label team;",
+			wantMessage: "lacks the template's label team (remedy: edit the PVC",
 		},
 		"an access mode": {
 			class:       "fast",
@@ -69,5 +70,24 @@ func TestPVCsFollowTheirTemplate(t *testing.T) {
 		if (condition.Message == "") != (c.wantMessage == "") || !strings.Contains(condition.Message, c.wantMessage) {
 			t.Errorf("%s: the condition says %q, want %q", name, condition.Message, c.wantMessage)
 		}
+	}
+}
+
+// A repair has left the PVC of mon x behind. Its store may still be needed while a mon is out of quorum.
+func TestPVCOfAFormerMonIsReported(t *testing.T) {
+	fixture := placeMons(t, onPVCs, "n1 n2 n3")
+	fixture.objs = append(fixture.objs, &corev1.PersistentVolumeClaim{
+		Namespace: fixture.cl.Namespace, Name: "rook-ceph-mon-x", Labels: map[string]string{"app": "rook-ceph-mon", "mon": "x"},
+	})
+
+	_, condition := fixture.observe(onPVCs).planVolumes(fixture.cl)
+	want := "kubectl -n " + fixture.cl.Namespace + " delete pvc rook-ceph-mon-x"
+	if got := condition.Problems; len(got) != 1 || got[0].Severity != cephv1.Warning || got[0].Remedy[0].Command != want {
+		t.Errorf("the problems are %v, want one warning with the command %q", got, want)
+	}
+
+	fixture.ceph.StopMon("c")
+	if _, condition := fixture.observe(onPVCs).planVolumes(fixture.cl); len(condition.Problems) > 0 {
+		t.Errorf("with mon c out of quorum, the problems are %v, want none", condition.Problems)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -63,8 +64,8 @@ func (r *Repair) begin(ctx context.Context, want Options) error {
 		if err := r.Require(ctx, r.Namespace, "list,patch cephfilesystems.ceph.rook.io"); err != nil {
 			return err
 		}
-	} else if r.missedQuorum(r.keptMon) {
-		return fmt.Errorf("mon %s was out of quorum while the others went on, so its store is outdated: choose another mon, or run `mons rebuild`", r.Mon)
+	} else if err := r.checkKeptStore(ctx); err != nil {
+		return err
 	}
 
 	if err := r.checkNeeded(ctx); err != nil {
@@ -80,6 +81,44 @@ func (r *Repair) begin(ctx context.Context, want Options) error {
 		return nil
 	}
 	return r.checkNeeded(ctx)
+}
+
+// checkKeptStore refuses a mon whose store is lost or outdated, and names the mon to keep instead.
+func (r *Repair) checkKeptStore(ctx context.Context) error {
+	var pods corev1.PodList
+	if err := r.Client.List(ctx, &pods, client.InNamespace(r.Namespace), client.MatchingLabels{"app": monspec.App}); err != nil {
+		return cli.Explain(err, "listing the mons' pods")
+	}
+	lost := map[string]bool{}
+	for _, pod := range pods.Items {
+		if pod.DeletionTimestamp == nil && !kube.PodEnded(&pod) && monspec.StoreGone(&pod) {
+			lost[pod.Labels["mon"]] = true
+		}
+	}
+
+	switch {
+	case lost[r.Mon]:
+		return fmt.Errorf("mon %s has lost its store: %s", r.Mon, r.alternative(lost))
+	case r.missedQuorum(r.keptMon):
+		return fmt.Errorf("mon %s was out of quorum while the others went on, so its store is outdated: %s", r.Mon, r.alternative(lost))
+	}
+	return nil
+}
+
+// alternative says what to run instead of restoring the quorum from the kept mon. lost holds the IDs of the mons without a store.
+func (r *Repair) alternative(lost map[string]bool) string {
+	text := "no other mon has an up-to-date store, so run `mons rebuild`"
+	for _, daemon := range r.otherMons {
+		id := daemon.Labels["mon"]
+		switch {
+		case lost[id] || r.missedQuorum(daemon) || r.monList.NeverJoined(id):
+			continue
+		case daemon.Status.ReadyReplicas > 0:
+			return fmt.Sprintf("mon %s still has its store, so run `mons restore-quorum %[1]s`", id)
+		}
+		text = fmt.Sprintf("mon %s does not run, but may still have its store, so start it and run `mons restore-quorum %[1]s`", id)
+	}
+	return text
 }
 
 // missedQuorum reports whether the operator has seen a quorum without this mon, and none with it since.

@@ -54,9 +54,7 @@ func (s State) Moves() string {
 // repair discards mons, so it is left to the user.
 func reportReaddressedMajority(state State) (Action, bool) {
 	readdressed := len(state.readdressed())
-	total := len(state.List.Mons) + len(state.External)
-	restIsMajority := 2*(total-readdressed) > total
-	if readdressed == 0 || restIsMajority {
+	if readdressed == 0 || state.isMajorityWithout(readdressed) {
 		return Action{}, false
 	}
 
@@ -67,19 +65,31 @@ func reportReaddressedMajority(state State) (Action, bool) {
 	return blocked(ReasonAddressChanged, "%s, so the mons have no quorum", state.Moves()).withRemedy(remedy), true
 }
 
+// isMajorityWithout reports whether the mons could form a quorum if count of them never return.
+func (s State) isMajorityWithout(count int) bool {
+	total := len(s.List.Mons) + len(s.External)
+	return 2*(total-count) > total
+}
+
 // restoreQuorum is the remedy that makes mon id the only mon.
 func (s State) restoreQuorum(id string) advice.Remedy {
 	return advice.Do("keep only mon %s, which removes the other mons for good", id).Plugin(s.Namespace, "mons restore-quorum %s", id)
 }
 
-// survivor returns the mon to restore the quorum from, or "". That mon must have been in quorum until the end, or its store
-// would lack the last changes. A mon that has kept its address is preferred, because running clients still find it.
-func (s State) survivor() string {
-	ids := slices.DeleteFunc(s.ownIDs(), func(id string) bool {
+// upToDate returns the mons that the quorum could be restored from. Such a mon must have been in quorum until the end, or its
+// store would lack the last changes.
+func (s State) upToDate() []string {
+	return slices.DeleteFunc(s.ownIDs(), func(id string) bool {
 		mon := s.Mons[id]
 		leftQuorum := !mon.OutSince.IsZero() || s.List.Mons[id].OutOfQuorum
-		return !mon.NodeFit || leftQuorum || !s.List.HasJoined(id)
+		return mon.StoreGone || leftQuorum || !s.List.HasJoined(id)
 	})
+}
+
+// survivor returns the mon to restore the quorum from after a change of addresses, or "". A mon that has kept its address is
+// preferred, because running clients still find it.
+func (s State) survivor() string {
+	ids := slices.DeleteFunc(s.upToDate(), func(id string) bool { return !s.Mons[id].NodeFit })
 	if len(ids) == 0 {
 		return ""
 	}

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
@@ -122,15 +125,56 @@ func (s State) describeLostStore(id string) string {
 	return fmt.Sprintf("the store of mon %s on node %s is gone", id, s.Mons[id].Node)
 }
 
-// describeLostStores describes all lost stores, or returns "".
-func (s State) describeLostStores() string {
+// reportLostStores reports the lost stores of mons that have no quorum.
+func reportLostStores(state State) (Action, bool) {
 	var parts []string
-	for _, id := range s.ownIDs() {
-		if s.Mons[id].StoreGone {
-			parts = append(parts, s.describeLostStore(id))
+	for _, id := range state.ownIDs() {
+		if state.Mons[id].StoreGone {
+			parts = append(parts, state.describeLostStore(id))
 		}
 	}
-	return strings.Join(parts, ", ")
+	if len(parts) == 0 {
+		return Action{}, false
+	}
+
+	const section = guide + "#a-mon-has-lost-its-store"
+	lost := strings.Join(parts, ", ")
+	switch {
+	case state.Inherited:
+		return blocked(ReasonStoreMissing, "%s, and this CephCluster has adopted the identity of an earlier one", lost).
+			withRemedy(advice.Do("keep that cluster's data").Guide(section).
+				Then("to lose all of that cluster's data instead, destroy it, and apply the CephCluster again").Plugin(state.Namespace, "destroy-cluster")), true
+	case state.isMajorityWithout(len(parts)):
+		// The other mons need no repair to form a quorum, from which the operator then rebuilds the lost stores.
+		return blocked(ReasonStoreMissing, "%s, and the other mons have no quorum: %s", lost, state.describeNotRunning()).
+			withRemedy(advice.Do("start the other mons").Guide(section)), true
+	}
+
+	outage := blocked(ReasonStoreMissing, "%s, so the mons have no quorum", lost)
+	outage.Severity = cephv1.Outage
+	left, remedy := state.remainingStores()
+	outage.Message += "; " + left
+	return outage.withRemedy(remedy.Guide(section)), true
+}
+
+// remainingStores says which store is left after most are lost, and how to regain the quorum.
+func (s State) remainingStores() (string, advice.Remedy) {
+	upToDate := s.upToDate()
+	if len(upToDate) == 0 {
+		return "no mon has an up-to-date store", advice.Do("if you can, restore the stores' directories or PVCs").
+			Then("otherwise rebuild a store from the OSDs, which loses Ceph's users and settings that were made by hand").Plugin(s.Namespace, "mons rebuild")
+	}
+
+	// Only a mon that runs has shown that its store is there, and the repair needs its node.
+	isUsable := func(id string) bool { return s.Mons[id].runs() && s.Mons[id].NodeFit }
+	id := prefer(upToDate, isUsable)[0]
+	switch {
+	case !isUsable(id):
+		return "mon " + id + " may still have its store", advice.Do("start mon %s, on a ready and schedulable node", id)
+	case s.Spec.Stretch != nil:
+		return "mon " + id + " still has its store", advice.See("guides/stretch-cluster.md#when-the-mons-have-no-quorum")
+	}
+	return "mon " + id + " still has its store", s.restoreQuorum(id)
 }
 
 // describeForeignStores joins the messages of mons that found another cluster's store.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
 // loseStores deletes mon stores, as reinstalling a node would.
@@ -119,6 +121,60 @@ func TestMostStoresAreLost(t *testing.T) {
 	w.deployments["c"].refusesToStart = false
 	w.wait(3 * time.Minute)
 	w.wantSettled("a,b,c")
+}
+
+// Without a quorum, the report of lost stores names the repair that the remaining mons allow.
+func TestLostStoresNameTheRepair(t *testing.T) {
+	for name, c := range map[string]struct {
+		lost         []string
+		changeB      func(*Mon)
+		wantSeverity cephv1.Severity
+		wantText     string
+		wantCommand  string
+	}{
+		"mon b runs": {
+			lost: []string{"a", "c"}, changeB: func(*Mon) {},
+			wantSeverity: cephv1.Outage, wantText: "mon b still has its store", wantCommand: "kubectl castellan -n storage mons restore-quorum b",
+		},
+		"mon b does not run": {
+			lost: []string{"a", "c"}, changeB: func(m *Mon) { m.Ready = false; m.Crashed = true },
+			wantSeverity: cephv1.Outage, wantText: "mon b may still have its store",
+		},
+		"the node of mon b is cordoned": {
+			lost: []string{"a", "c"}, changeB: func(m *Mon) { m.NodeFit = false },
+			wantSeverity: cephv1.Outage, wantText: "on a ready and schedulable node",
+		},
+		"mon b had left the quorum": {
+			lost: []string{"a", "c"}, changeB: func(m *Mon) { m.OutSince = m.Created },
+			wantSeverity: cephv1.Outage, wantText: "no mon has an up-to-date store", wantCommand: "kubectl castellan -n storage mons rebuild",
+		},
+		"most stores remain": {
+			lost: []string{"a"}, changeB: func(m *Mon) { m.Ready = false },
+			wantSeverity: cephv1.Blocked, wantText: "start the other mons",
+		},
+	} {
+		w := newWorld(t, size{mons: 3, nodes: 3})
+		w.settle()
+		state := w.state()
+		state.Namespace = "storage"
+		state.Quorum = false
+		for id, mon := range state.Mons {
+			mon.StoreGone = slices.Contains(c.lost, id)
+			if id == "b" {
+				c.changeB(&mon)
+			}
+			state.Mons[id] = mon
+		}
+
+		got := Next(state).Problem
+		command := ""
+		for _, step := range got.Remedy {
+			command += step.Command
+		}
+		if got.Severity != c.wantSeverity || !strings.Contains(got.String(), c.wantText) || command != c.wantCommand {
+			t.Errorf("%s: %s: %s; want %s with %q and the command %q", name, got.Severity, got, c.wantSeverity, c.wantText, c.wantCommand)
+		}
+	}
 }
 
 // The only mon's store is never rebuilt.

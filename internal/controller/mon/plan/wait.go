@@ -7,20 +7,15 @@ import (
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/health"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // awaitQuorum reports why the mons have no quorum. The causes that need the user come first, and the general wait last.
 func awaitQuorum(state State) Action {
-	if lost := state.describeLostStores(); lost != "" {
-		if state.Inherited {
-			return blocked(ReasonStoreMissing, "%s, and this CephCluster has adopted the identity of an earlier one", lost).
-				withRemedy(advice.Do("keep that cluster's data").Guide(guide+"#a-mon-has-lost-its-store").
-					Then("to lose all of that cluster's data instead, destroy it, and apply the CephCluster again").Plugin(state.Namespace, "destroy-cluster"))
-		}
-		return blocked(ReasonStoreMissing, "%s, so the mons have no quorum", lost).withRemedy(advice.See(guide + "#a-mon-has-lost-its-store"))
+	if action, ok := reportLostStores(state); ok {
+		return action
 	}
-
 	if action, ok := reportReaddressedMajority(state); ok {
 		return action
 	}
@@ -37,7 +32,8 @@ func awaitQuorum(state State) Action {
 		}
 	}
 
-	return await("NoQuorum", "the mons %s have no quorum: %s; %s", state.List.Pairs(), state.describeNotRunning(), cmp.Or(state.Unreachable, "no answer"))
+	return await("NoQuorum", "the mons %s have no quorum: %s; %s", state.List.Pairs(), state.describeNotRunning(), cmp.Or(state.Unreachable, "no answer")).
+		withRemedy(advice.Do("if their pods run, open " + health.MonPorts + " to them"))
 }
 
 // describeNotRunning describes the mons that are down according to Kubernetes.
