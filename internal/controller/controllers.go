@@ -161,7 +161,9 @@ func WokenBy(d kit.Definition) cephwatch.Change {
 	switch d.Options.Name {
 	case "status":
 		return cephwatch.Mons | cephwatch.Mgr | cephwatch.OSDs | cephwatch.Health
-	case "osd", "osd-policy", "osd-settings", "disruption", "stretch", "config", "mgr":
+	case "osd", "osd-policy", "disruption":
+		return cephwatch.Mons | cephwatch.Mgr | cephwatch.OSDs | cephwatch.PGs // they wait for clean PGs, and report that
+	case "osd-settings", "stretch", "config", "mgr":
 		return cephwatch.Mons | cephwatch.Mgr | cephwatch.OSDs
 	}
 	return cephwatch.Mons | cephwatch.Mgr

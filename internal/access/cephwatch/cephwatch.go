@@ -38,6 +38,8 @@ const (
 	OSDs
 	// Health means that Ceph's overall health has changed.
 	Health
+	// PGs means that all PGs have become clean, or have ceased to be. The health need not change with that.
+	PGs
 )
 
 const (
@@ -75,9 +77,20 @@ type summary struct {
 	mgrAvailable bool
 	osds         osdCounts
 	health       string
+	pgsClean     bool
 }
 
 type osdCounts struct{ total, up, in int }
+
+func summarize(reply status.Status) summary {
+	return summary{
+		inQuorum:     len(reply.Quorum),
+		mgrAvailable: reply.MgrMap.Available,
+		osds:         osdCounts{total: reply.OSDMap.NumOSDs, up: reply.OSDMap.NumUp, in: reply.OSDMap.NumIn},
+		health:       reply.Health.Status,
+		pgsClean:     reply.PGMap.AllClean(),
+	}
+}
 
 func (s summary) answered() bool { return s != summary{} }
 
@@ -94,6 +107,9 @@ func (s summary) changesSince(old summary) Change {
 	}
 	if s.health != old.health {
 		changes |= Health
+	}
+	if s.pgsClean != old.pgsClean {
+		changes |= PGs
 	}
 	return changes
 }
@@ -147,12 +163,7 @@ func (w *Watcher) Reconcile(ctx context.Context, req reconcile.Request) (reconci
 	pollStart := w.clock.Now()
 	reply, err := status.New(cluster.Ceph).Status(ctx)
 	if err == nil {
-		current = summary{
-			inQuorum:     len(reply.Quorum),
-			mgrAvailable: reply.MgrMap.Available,
-			osds:         osdCounts{total: reply.OSDMap.NumOSDs, up: reply.OSDMap.NumUp, in: reply.OSDMap.NumIn},
-			health:       reply.Health.Status,
-		}
+		current = summarize(reply)
 	}
 
 	stored, polledBefore := w.lastSummaries.Swap(req, current)

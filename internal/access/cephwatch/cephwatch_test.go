@@ -18,6 +18,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
@@ -117,5 +118,17 @@ func TestWatcher(t *testing.T) {
 		if repeated := sharedReadRepeats(); repeated != (woken != 0) {
 			t.Errorf("%s: a shared read was repeated: %v; want that exactly if a controller is woken", step.name, repeated)
 		}
+	}
+}
+
+// Peering and a backfill leave the health and the counts of OSDs as they are.
+func TestEndOfARecoveryIsAChange(t *testing.T) {
+	var reply status.Status
+	reply.PGMap = status.PGMap{NumPGs: 8, ByState: []status.StateCount{{State: "peering", Count: 8}}}
+	peering := summarize(reply)
+	reply.PGMap.ByState[0].State = "active+clean"
+
+	if got := summarize(reply).changesSince(peering); got != PGs {
+		t.Errorf("the changes are %05b, want only PGs", got)
 	}
 }
