@@ -1,6 +1,7 @@
 package status
 
 import (
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -128,14 +129,13 @@ func (c component) ready() bool { return c.State == cephv1.ComponentReady }
 
 // onlyDegrades reports whether the component's problem leaves the cluster ready, though degraded. A
 // dead disk, a cordoned node or a broken dashboard must not make the cluster look as if it never came up.
-func (c component) onlyDegrades() bool {
-	switch c.name {
-	case names.ComponentNetwork:
-		return c.Reason == network.ReasonUnreachable || c.Reason == network.ReasonNoAttachment || c.Reason == "PodDenied"
-	case names.ComponentProvisioning:
-		return c.Reason == spec.ReasonDeviceMissing || c.Reason == spec.ReasonNodeUnavailable
-	}
-	return c.Reason == mgrspec.ReasonModuleFailed
+func (c component) onlyDegrades() bool { return slices.Contains(degradingReasons[c.name], c.Reason) }
+
+// degradingReasons holds the reasons of onlyDegrades, by component.
+var degradingReasons = map[string][]string{
+	names.ComponentNetwork:      {network.ReasonUnreachable, network.ReasonNoAttachment, "PodDenied"},
+	names.ComponentProvisioning: {spec.ReasonDeviceMissing, spec.ReasonNodeUnavailable},
+	names.ComponentMgr:          {mgrspec.ReasonModuleFailed},
 }
 
 // degrades reports whether the component needs a person, or has made no progress for a long time. The reason is

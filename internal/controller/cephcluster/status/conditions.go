@@ -17,12 +17,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
-// isObsoleteCondition reports whether a condition is one of Rook's, and is to be removed. An external
-// cluster keeps Connecting and Connected, because reportConnection sets them afterwards.
-func isObsoleteCondition(t cephv1.ConditionType) bool {
-	return t == cephv1.ConditionFailure || t == names.ConditionConnecting || t == names.ConditionConnected
-}
-
 // ignoredSettings returns a warning for each spec field without effect. Those never degrade a cluster, because Rook's own
 // defaults set some of them.
 func ignoredSettings(cl *cephv1.CephCluster) (problems []cephv1.Problem) {
@@ -85,7 +79,13 @@ func summarize(cl *cephv1.CephCluster, reported reports, observed Observed) (str
 	if ready.Reason == kit.ReasonSucceeded {
 		message += healthNote(observed.Health, cl.Spec.IsExternal())
 	}
-	return message, append(advisoryConditions(cl, observed), ready, progressing, degraded)
+	return message, []kit.Condition{
+		// These are Rook's, and are removed. An external cluster keeps the last two, because reportConnection sets them afterwards.
+		{Type: string(cephv1.ConditionFailure)}, {Type: names.ConditionConnecting}, {Type: names.ConditionConnected},
+		kit.Reporting(names.ConditionSettingsIgnored, ignoredSettings(cl)...),
+		memoryLow(observed.MemoryWarning),
+		ready, progressing, degraded,
+	}
 }
 
 // notReady returns the condition Ready for the problems that keep a cluster from being ready.
@@ -98,7 +98,9 @@ func notReady(blocking []cephv1.Problem) kit.Condition {
 // progressTowardsReady returns the condition Progressing of a cluster that is not ready. Nothing is progressing if the main
 // problem needs a person or has stalled.
 func progressTowardsReady(main cephv1.Problem, all []component, observed Observed) kit.Condition {
-	progressing := kit.Condition{Type: names.ConditionProgressing, Status: metav1.ConditionTrue, Reason: main.Reason, Message: kit.SeeCondition(names.ConditionReady)}
+	progressing := kit.Condition{
+		Type: names.ConditionProgressing, Status: metav1.ConditionTrue, Reason: main.Reason, Message: kit.SeeCondition(names.ConditionReady),
+	}
 	if main.NeedsPerson() {
 		progressing.Status = metav1.ConditionFalse
 		return progressing
@@ -113,22 +115,6 @@ func progressTowardsReady(main cephv1.Problem, all []component, observed Observe
 		progressing.Message = kit.StalledMessage(blocker.Updated.Time, progressing.Message)
 	}
 	return progressing
-}
-
-// advisoryConditions returns the warnings of this controller, and the removal of Rook's conditions.
-func advisoryConditions(cl *cephv1.CephCluster, observed Observed) (conditions []kit.Condition) {
-	// A condition without a status is a removal, which is needed only if the cluster has the condition.
-	for _, c := range []kit.Condition{kit.Reporting(names.ConditionSettingsIgnored, ignoredSettings(cl)...), memoryLow(observed.MemoryWarning)} {
-		if c.Status != "" || cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(c.Type)) != nil {
-			conditions = append(conditions, c)
-		}
-	}
-	for _, c := range cl.Status.Conditions {
-		if isObsoleteCondition(c.Type) {
-			conditions = append(conditions, kit.Condition{Type: string(c.Type)})
-		}
-	}
-	return conditions
 }
 
 // withReferences returns a copy of the problems in which those of other controllers refer to their place instead of having a remedy.

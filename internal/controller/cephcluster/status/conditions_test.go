@@ -142,7 +142,9 @@ func TestSummaryConditions(t *testing.T) {
 		conditions := (&Controller{}).Plan(cl, observed).Conditions
 		got := ""
 		for _, condition := range conditions {
-			got += fmt.Sprintf("%s=%s ", condition.Type, condition.Status)
+			if condition.Status != "" || cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(condition.Type)) != nil {
+				got += fmt.Sprintf("%s=%s ", condition.Type, condition.Status)
+			}
 		}
 		got += conditions[len(conditions)-1].Reason
 		if got != c.want {

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"slices"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -33,16 +32,16 @@ func planBeforeTeardown(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 func reportDeletion(cl *cephv1.CephCluster, status *cephv1.ClusterStatus) {
 	status.Message = "the cluster is being deleted"
 
-	lifecycle := storedProblems(cl)[names.ComponentLifecycle]
+	stored := storedProblems(cl)
+	lifecycle := stored[names.ComponentLifecycle]
 	if len(lifecycle) == 0 {
 		return
 	}
 	status.Message = kit.Describe(lifecycle...)
 
-	blocked := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDeletionIsBlocked)
-	if blocked != nil && blocked.Status == "True" {
-		status.Message = cmp.Or(blocked.Message, status.Message)
+	if blocked := stored[names.ConditionDeletionIsBlocked]; len(blocked) > 0 {
+		status.Message = kit.Describe(blocked...)
 		status.BlockedBy = slices.Insert(status.BlockedBy, 0,
-			cephv1.BlockedBy{Subject: "deletion", Reason: string(blocked.Reason), Message: status.Message, Since: blocked.LastTransitionTime})
+			cephv1.BlockedBy{Subject: "deletion", Reason: blocked[0].Reason, Message: status.Message, Since: blocked[0].Since})
 	}
 }

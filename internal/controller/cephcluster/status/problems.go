@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
+
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
@@ -52,7 +55,7 @@ func blockingProblems(cl *cephv1.CephCluster, all []component, observed Observed
 	case isBlocked:
 		return blocker.problems
 	case !observed.Reachable:
-		return []cephv1.Problem{unreachableMons(observed)}
+		return []cephv1.Problem{unreachableMons(cl, observed)}
 	case osds.NumOSDs == 0:
 		return waiting("NoOSDs", "no OSD exists yet", advice.Do("find out why each disk is unused").Plugin(cl.Namespace, "status --devices"))
 	case osds.NumUp == 0:
@@ -61,16 +64,30 @@ func blockingProblems(cl *cephv1.CephCluster, all []component, observed Observed
 	return nil
 }
 
+// electionTime is longer than an election or the restart of a mon takes.
+const electionTime = time.Minute
+
 // unreachableMons returns the problem of mons that do not answer the operator.
-func unreachableMons(observed Observed) cephv1.Problem {
+func unreachableMons(cl *cephv1.CephCluster, observed Observed) cephv1.Problem {
 	if observed.LockedOut != nil {
 		return observed.LockedOut.Problem
 	}
-	return cephv1.Problem{
-		Reason: "MonsNotReady", Severity: cephv1.Waiting,
+
+	problem := cephv1.Problem{
+		Reason: access.ReasonNoMons, Severity: cephv1.Waiting,
 		Message: fmt.Sprintf("the mons %s do not answer: %s", observed.Mons, observed.Unreachable),
-		Remedy:  advice.Do("check their pods, and the route from the operator's pod"),
+		Remedy: advice.Do("start the mons that do not run").
+			Then("if all of them run, open " + cephhealth.MonPorts + " between their nodes and from the operator's pod to them, in firewalls and NetworkPolicies").
+			Then("if most of them are gone for good, restore the quorum").Guide("operations/mons.md#restore-quorum-from-one-mon"),
 	}
+
+	// The health has been unknown since the mons last answered.
+	last := ptr.Deref(cl.Status.CephStatus, cephv1.CephStatus{})
+	since, err := time.Parse(time.RFC3339, last.LastChanged)
+	if err == nil && last.Health == cephstatus.HealthUnknown && observed.Now.Sub(since) >= electionTime {
+		problem.Severity = cephv1.Blocked
+	}
+	return problem
 }
 
 // assess sorts the differences between the cluster and its spec into work in progress and problems that degrade it.
@@ -122,8 +139,10 @@ func pauses(cl *cephv1.CephCluster, observed Observed) (problems []cephv1.Proble
 // cephProblems returns the problem of mons that do not answer, or one for each health check that Ceph rates as an error.
 func cephProblems(cl *cephv1.CephCluster, observed Observed) (problems []cephv1.Problem) {
 	// Unreachable mons are normal while a cluster is being created, that is, until its status has an observedGeneration.
-	if !observed.Reachable && cl.Status.ObservedGeneration > 0 {
-		return []cephv1.Problem{unreachableMons(observed)}
+	// A mon component that is blocked has the cause.
+	isExplained := cl.Status.Components[names.ComponentMon].State == cephv1.ComponentBlocked
+	if !observed.Reachable && cl.Status.ObservedGeneration > 0 && !isExplained {
+		return []cephv1.Problem{unreachableMons(cl, observed)}
 	}
 	if observed.Health.Status != cephstatus.HealthErr {
 		return nil

@@ -216,7 +216,6 @@ func planRunning(cl *cephv1.CephCluster, reported reports, observed Observed) ki
 	next := cl.DeepCopy()
 	status := &next.Status
 	status.BlockedBy = blockers(cl, reported.components)
-	status.State = cephv1.ClusterStateCreated
 	setCephStatus(cl, observed, status)
 
 	interval := cl.Spec.HealthCheck.DaemonHealth.Status.EffectiveInterval(observed.Interval)
@@ -229,22 +228,27 @@ func planRunning(cl *cephv1.CephCluster, reported reports, observed Observed) ki
 	}
 
 	plan.Wait = notReadyReason(cl, reported.components, observed)
-	neverReady := cl.Status.ObservedGeneration == 0 && cl.Status.Phase != cephv1.ConditionReady
-	switch {
-	case plan.Wait != nil && neverReady:
-		status.State = cephv1.ClusterStateCreating
-	case plan.Wait != nil:
-		status.State = cephv1.ClusterStateUpdating
-	}
-	if plan.Wait != nil && plan.Wait.NeedsPerson() {
-		status.State = cephv1.ClusterStateError
-	}
+	status.State = stateOf(cl, plan.Wait)
 
 	status.Message, plan.Conditions = summarize(cl, reported, observed)
 	if cl.Spec.IsExternal() {
 		reportConnection(cl, status, &plan)
 	}
 	return plan
+}
+
+// stateOf returns status.state. wait is why the cluster is not ready, or nil.
+func stateOf(cl *cephv1.CephCluster, wait *kit.Wait) cephv1.ClusterState {
+	neverReady := cl.Status.ObservedGeneration == 0 && cl.Status.Phase != cephv1.ConditionReady
+	switch {
+	case wait == nil:
+		return cephv1.ClusterStateCreated
+	case wait.NeedsPerson():
+		return cephv1.ClusterStateError
+	case neverReady:
+		return cephv1.ClusterStateCreating
+	}
+	return cephv1.ClusterStateUpdating
 }
 
 // backoffDivisor divides the age of the current health state to get the polling interval. For example, a warning
@@ -415,12 +419,7 @@ func updateCapacity(capacity *cephv1.Capacity, observed Observed, now string) {
 	*capacity = next
 }
 
-func absDiff(a, b uint64) uint64 {
-	if a > b {
-		return a - b
-	}
-	return b - a
-}
+func absDiff(a, b uint64) uint64 { return max(a, b) - min(a, b) }
 
 func daemonVersions(versions cephstatus.Versions) *cephv1.CephDaemonsVersions {
 	if len(versions) == 0 {
