@@ -84,6 +84,10 @@ func Paused(cl *cephv1.CephCluster) *kit.Wait {
 	if Requested(cl) {
 		wait.Message = "paused because CephCluster " + cl.Name + " is stopped on request"
 		wait.Remedy = StartRemedy(cl)
+	}
+
+	// Until all daemons have stopped, the stop is work in progress.
+	if Requested(cl) && cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionStopped) {
 		wait.Severity = cephv1.Blocked
 		wait.For = time.Minute
 	}
