@@ -715,8 +715,9 @@ func (s *simulation) converge() error {
 
 // deletionAdvice matches the remedies for a daemon that has failed by itself during a rollout, and for a replacement that a
 // restore of etcd has set back.
-var deletionAdvice = regexp.MustCompile(`for another reason, delete (?:ConfigMap ([\w-]+)|its Deployment.*not back after the update: mon\.(\w+))|` +
-	`to run it, delete Deployment ([\w-]+)`)
+var deletionAdvice = regexp.MustCompile(`let the rollout continue: kubectl -n \S+ delete configmap ([\w-]+)|` +
+	`for another reason, delete its Deployment.*not back after the update: mon\.(\w+)|` +
+	`to run it, end the replacement: kubectl -n \S+ delete deployment ([\w-]+)`)
 
 // followAdvice deletes the objects that the status says to delete.
 func (s *simulation) followAdvice() (err error) {
@@ -756,7 +757,7 @@ func (s *simulation) excludeDeadCanary() error {
 }
 
 // monToMove matches the advice to move a mon, and captures its ID.
-var monToMove = regexp.MustCompile(`castellan mons move (\w+)`)
+var monToMove = regexp.MustCompile(`castellan -n \S+ mons move (\w+)`)
 
 // moveCrashingMon follows the advice for a mon on the host network whose successor has no free node.
 func (s *simulation) moveCrashingMon() error {

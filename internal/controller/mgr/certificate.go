@@ -43,8 +43,8 @@ type SuppliedCertificate struct {
 	source string
 	// desired is the Secret's pair, and stored is Ceph's. Both are read only if the Secret is usable and has not expired.
 	desired, stored keyPair
-	// problem says why the Secret is not usable, or is nil.
-	problem *cephv1.Problem
+	// problems says why the Secret is not usable.
+	problems []cephv1.Problem
 	// dates is the input to the check for expiry. It has the Secret's certificate unless there is a problem.
 	dates certificate.Source
 }
@@ -78,7 +78,7 @@ func (c *Controller) observeCertificate(
 	}
 	if why := whyUnusable(secret, pods.ServedVersion(cl, cephVersion)); why != nil {
 		why.Message = "spec.dashboard.sslCertificateRef: Secret " + settings.SSLCertificateRef + " " + why.Message
-		supplied.problem = why
+		supplied.problems = append(supplied.problems, *why)
 		return supplied, nil
 	}
 

@@ -188,7 +188,8 @@ func TestUnusableCertificateIsReported(t *testing.T) {
 		cl := &cephv1.CephCluster{}
 		cl.Spec.Dashboard = cephv1.DashboardSpec{Enabled: true, SSL: new(true), SSLCertificateRef: "tls"}
 		var p kit.Plan
-		planModules(cl, Observed{Supplied: SuppliedCertificate{problem: whyUnusable(tc.secret, release.V(20, 2, 4))}}, &p)
+		problems := []cephv1.Problem{*whyUnusable(tc.secret, release.V(20, 2, 4))}
+		planModules(cl, Observed{Supplied: SuppliedCertificate{problems: problems}}, &p)
 		if c := p.Conditions[0]; c.Status != metav1.ConditionFalse || !strings.Contains(c.Message, tc.want) {
 			t.Errorf("%s: the condition is %s with %q, want False with %q", name, c.Status, c.Message, tc.want)
 		}

@@ -158,9 +158,7 @@ func planModules(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 	plan.Do = append(plan.Do, switches...)
 	problems = append(problems, unavailable...)
 	problems = append(problems, planDashboard(cl, observed, plan)...)
-	if problem := observed.Supplied.problem; problem != nil {
-		problems = append(problems, *problem)
-	}
+	problems = append(problems, observed.Supplied.problems...)
 
 	// Optional turns a refusal into a wait that leaves the cluster ready. While the mgrs themselves are not ready, that
 	// would hide the wait for them.

@@ -3,12 +3,14 @@ package mgr
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
+	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -35,6 +37,25 @@ func TestMissingModuleBlocksNothing(t *testing.T) {
 	observed.Modules.Enabled, observed.Modules.Disabled, plan = []string{"prometheus"}, nil, kit.Plan{}
 	if planModules(cl, observed, &plan); len(plan.Do) > 0 || !strings.Contains(plan.Conditions[0].Message, "spec.dashboard.enabled") {
 		t.Errorf("plan = %s, want no action, and the dashboard still reported", plan)
+	}
+}
+
+func TestEachWrongModuleHasItsOwnRemedy(t *testing.T) {
+	cl := &cephv1.CephCluster{}
+	cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "progress"}, {Name: "typo", Enabled: true}}
+	var observed Observed
+	observed.Stat.Available = true
+	observed.Modules = cephmgr.Modules{AlwaysOn: []string{"progress"}, Enabled: []string{"prometheus"}}
+
+	var plan kit.Plan
+	planModules(cl, observed, &plan)
+
+	var got []string
+	for _, problem := range plan.Conditions[0].Problems {
+		got = append(got, problem.Hint())
+	}
+	if want := []string{"delete its entry", "change spec.mgr.modules or spec.cephVersion.image"}; !slices.Equal(got, want) {
+		t.Errorf("the remedies are %q, want %q", got, want)
 	}
 }
 

@@ -512,7 +512,7 @@ func TestReport(t *testing.T) {
 		{permitted: false, object: classWith("off")},
 		{permitted: false, object: parseVolume("Released Retain")},
 		{permitted: false, object: classWith("1h"), want: "set enableUndelete"},
-		{permitted: false, object: parseVolume("Bound Delete label=1h"), want: "volume purge --all"},
+		{permitted: false, object: parseVolume("Bound Delete label=1h"), want: "deleted PVCs: kubectl castellan volume purge --all"},
 	} {
 		reader := newStore(t, c.object).Client()
 		report := Report{Cache: reader, Live: reader, Permitted: c.permitted}

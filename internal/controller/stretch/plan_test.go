@@ -61,7 +61,7 @@ func (s *Observed) enableStretchMode() {
 // prepared returns a cluster that only lacks the command that turns stretch mode on. Zone eu.west, which Ceph calls eu-west, has
 // mon a and OSDs 0 and 1. Zone east has mon b and OSDs 2 and 3. The arbiter zone has mon c, and its bucket is no CRUSH zone.
 func prepared() Observed {
-	s := Observed{Layout: &zones.Layout{Type: "zone", SubType: "host", Arbiter: "arbiter", Data: []string{"eu.west", "east"}}, Version: release.V(20, 2, 4)}
+	s := Observed{Namespace: "ns", Layout: &zones.Layout{Type: "zone", SubType: "host", Arbiter: "arbiter", Data: []string{"eu.west", "east"}}, Version: release.V(20, 2, 4)}
 	s.Quorum.Names = []string{"a", "b", "c"}
 	s.Quorum.Monmap.ElectionStrategy = cephmon.StrategyConnectivity
 	s.Quorum.Monmap.TiebreakerMon = "c"
@@ -94,7 +94,7 @@ func TestEnabling(t *testing.T) {
 			s.addOSD(arbiter)
 			s.Tree.Nodes[arbiter].Type = "zone"
 		},
-		"remove arbiter with": func(s *Observed) { s.Tree.Nodes[arbiter].Type = "zone" },
+		"ceph osd crush rm arbiter": func(s *Observed) { s.Tree.Nodes[arbiter].Type = "zone" },
 		"eu.west has 1 and east has 2": func(s *Observed) {
 			s.Rules = nil
 			s.osd(0).CrushWeight = 0
@@ -200,7 +200,7 @@ func TestWhatSurvivingAZoneDependsOn(t *testing.T) {
 		"a rule that takes each zone": {change: useRule(take("eu-west~ssd"), hosts, take("east~ssd"), hosts)},
 		"a rule that chooses zones":   {change: useRule(take("default"), crush.Step{Op: "choose_firstn", Num: 2, Type: "zone"}, hosts)},
 
-		"a rule that ignores zones": {change: useRule(take("default"), hosts), reason: "PoolNotStretched", message: "remedy: run `ceph osd pool set .mgr crush_rule"},
+		"a rule that ignores zones": {change: useRule(take("default"), hosts), reason: "PoolNotStretched", message: "kubectl castellan -n ns ceph osd pool set .mgr crush_rule"},
 		"a rule for one zone":       {change: useRule(take("east"), hosts, take("east"), hosts), reason: "PoolNotStretched"},
 		"a rule that chooses one zone": {
 			change: useRule(take("default"), crush.Step{Op: "choose_firstn", Num: 1, Type: "zone"}, hosts), reason: "PoolNotStretched",
@@ -219,7 +219,7 @@ func TestWhatSurvivingAZoneDependsOn(t *testing.T) {
 			},
 			reason: "PoolNotStretched", message: "copy its data",
 		},
-		"too few replicas": {change: func(s *Observed) { s.OSDMap.Pools[0].Size = 2 }, reason: "PoolNotStretched", message: "remedy: run `ceph osd pool set .mgr size 4"},
+		"too few replicas": {change: func(s *Observed) { s.OSDMap.Pools[0].Size = 2 }, reason: "PoolNotStretched", message: "kubectl castellan -n ns ceph osd pool set .mgr size 4"},
 		"OSDs that are out": {
 			change: func(s *Observed) { s.OSDMap.OSDs = []cephosd.OSD{{ID: 0}, {ID: 1}} }, reason: "TooFewOSDs", message: "eu.west has 0",
 		},

@@ -8,6 +8,7 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit/jobs"
@@ -166,9 +167,7 @@ func Progress(desired, job *batchv1.Job, pods []corev1.Pod, now time.Time) (Stat
 		return Failing, fmt.Sprintf("%s; its Job failed (%s) and will be recreated at %s", run.Error, run.Failure, run.RetryAt.UTC().Format(time.TimeOnly))
 	case run.Error != "":
 		return Failing, run.Error
-	case run.Problem != nil:
-		return Running, run.Problem.Message
 	default:
-		return Running, ""
+		return Running, ptr.Deref(run.Problem, cephv1.Problem{}).Message
 	}
 }

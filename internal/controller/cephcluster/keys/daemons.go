@@ -77,10 +77,6 @@ func (p *planner) planDaemons() {
 		p.next.Remaining = len(waits)
 	}
 
-	if len(waits) == 0 {
-		return
-	}
-
 	// There may be thousands of waits. Report the first that ends by itself, and the first that is blocked.
 	for _, blocked := range []bool{false, true} {
 		if i := slices.IndexFunc(waits, func(w *kit.Wait) bool { return w.NeedsPerson() == blocked }); i >= 0 {

@@ -147,7 +147,7 @@ func TestRejectedKey(t *testing.T) {
 
 	w.Play(t,
 		rotate(2),
-		reports(ReasonRotating, "config"),
+		reports(ReasonRotating, "the mons to create and accept aes keys"),
 		do(func() {
 			w.expect("admin=0/1 mon=0/1 mgr=0/1")
 			w.ok(cephmon.SetCiphers(cephmon.PreferredCipher, "aes").Do(t.Context(), w.Ceph))
