@@ -89,6 +89,8 @@ type Cluster struct {
 	frozenPGs *pgReport
 	// osdsMissMaps is true from LoseOSDMaps until an OSD fetches the latest map.
 	osdsMissMaps bool
+	// reservedPoolIDs holds, by name, the IDs from ReservePoolIDs that no pool has yet.
+	reservedPoolIDs map[string]int
 
 	poolMax  int
 	profiles map[string]map[string]string

@@ -85,9 +85,31 @@ func (c *Cluster) poolByID(id int) *poolInfo {
 	return nil
 }
 
-func (c *Cluster) newPool(name string, pgNum, size int, rule string) *poolInfo {
+// ReservePoolIDs sets aside an ID for the next pool of each name. An ID decides where PGs are placed, so without that, pools that
+// are created concurrently get other OSDs in every run.
+func (c *Cluster) ReservePoolIDs(names ...string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.reservedPoolIDs == nil {
+		c.reservedPoolIDs = map[string]int{}
+	}
+	for _, name := range names {
+		c.poolMax++
+		c.reservedPoolIDs[name] = c.poolMax
+	}
+}
+
+func (c *Cluster) newPoolID(name string) int {
+	if id, reserved := c.reservedPoolIDs[name]; reserved {
+		delete(c.reservedPoolIDs, name)
+		return id
+	}
 	c.poolMax++
-	p := &poolInfo{id: c.poolMax, name: name, created: stamp(c.now), pgNum: pgNum, size: size, minSize: size - size/2, rule: rule,
+	return c.poolMax
+}
+
+func (c *Cluster) newPool(name string, pgNum, size int, rule string) *poolInfo {
+	p := &poolInfo{id: c.newPoolID(name), name: name, created: stamp(c.now), pgNum: pgNum, size: size, minSize: size - size/2, rule: rule,
 		autoscale: "on", flags: map[string]bool{"hashpspool": true}, options: map[string]any{},
 		apps: map[string]map[string]string{}}
 	if m := c.optionFor("global", "osd_pool_default_pg_autoscale_mode"); m != "" {
