@@ -147,6 +147,7 @@ var livenessKinds = map[string]func(s *simulation, pick int) error{
 	"container statuses": func(s *simulation, _ int) error { s.sim.ReportContainers(); return nil },
 	"expect progress":    (*simulation).expectProgress,
 	"start applications": (*simulation).startApplications,
+	"start Git":          (*simulation).startGit,
 	"leftovers":          (*simulation).addLeftovers,
 	"first dead mon":     (*simulation).killFirstMon,
 	"part way":           (*simulation).partWay,
@@ -604,7 +605,12 @@ func (s *simulation) outsideEtcd() string {
 	if drain.Data["set-no-out"] == "true" {
 		flags = []any{flags, drain.Data["draining-failure-domain"]}
 	}
-	return fmt.Sprint(s.osdCommands, flags, s.inv.maxMonID, s.inv.listedMons, pvcNames, s.claims.changes, cl.Spec.CephVersion.Image, mdsKeys)
+
+	changes := s.claims.changes
+	if s.git != nil {
+		changes += s.git.changes
+	}
+	return fmt.Sprint(s.osdCommands, flags, s.inv.maxMonID, s.inv.listedMons, pvcNames, changes, cl.Spec.CephVersion.Image, mdsKeys)
 }
 
 // restoreEtcd restores a snapshot of the last day whose outsideEtcd is still current, and restarts the operator.

@@ -223,6 +223,15 @@ var pastFailures = map[string]history{
 	"a mon outlives its kubelet and its Node": {shape{4, "raw", "size 3"}, 0, 9, []event{
 		{"container statuses", 0, 0}, {"start applications", 0, 1}, {"dead kubelet", 0, 16}, {"delete node", 0, 1}, {"expect progress", 0, 0},
 	}},
+	// The next two are written by hand, so that CI plays every one of gitKinds.
+	"every kind is renamed and pruned, and reverted in time": {shape{3, "raw, one disk", "size 3"}, 20, 1, []event{
+		{"start Git", 0, 0}, {"Git rename", 0, 0}, {"Git rename", 9, 0}, {"Git rename", 2, 0}, {"Git rename", 19, 0}, {"Git rename", 13, 0},
+		{"crash", 4, 0}, {"Git rename", 30, 2}, {"Git rename", 7, 4}, {"Git revert", 13, 2}, {"Git prune all", 0, 2}, {"three days", 0, 0},
+		{"Git revert all", 0, 0},
+	}},
+	"a pool and the mons' PVCs are deleted by hand, and a bucket expires": {shape{3, "raw, one disk, mons on PVCs", "size 3"}, 0, 2, []event{
+		{"start Git", 0, 0}, {"delete mon PVCs", 0, 2}, {"delete pool by hand", 1, 0}, {"Git prune", 0, 2}, {"Git prune", 6, 0}, {"three days", 1, 0},
+	}},
 }
 
 func TestPastFailures(t *testing.T) {

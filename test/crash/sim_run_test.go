@@ -88,7 +88,7 @@ const (
 //	backup-restores     the latest backup restores it on an empty Kubernetes cluster
 //	deletion-ends       a deletion finishes once the volume is gone
 //
-// More rules are listed at the method expectProgress and at the type returns.
+// More rules are listed at the method expectProgress, at the type returns, and in sim_git_test.go and sim_losses_test.go.
 type simulation struct {
 	*fixture
 	shape    shape
@@ -155,6 +155,8 @@ type simulation struct {
 	monEdits monEdits
 	// apps is nil unless applications mount volumes.
 	apps *apptest.World
+	// git is nil unless a user keeps resources in Git.
+	git *gitOps
 	// outside has no files until backups are scheduled.
 	outside outsideS3
 	// osdCommands counts the commands that take an OSD out of the cluster.
@@ -253,6 +255,7 @@ func (h history) run(t testing.TB) outcome {
 	for _, next := range []func() error{
 		s.endApplications,
 		s.converge,
+		s.endGit,
 		s.deleteKeptPVCs,
 		s.backupIsCurrent,
 		s.endClaims,
@@ -329,6 +332,13 @@ func (s *simulation) happen(kind string, pick int) error {
 			return nil
 		}
 		do = func(s *simulation, pick int) error { return onMachine(s, among(pick, s.machines()...)) }
+	}
+
+	if inGit := gitKinds[kind]; inGit != nil {
+		if s.git == nil {
+			return nil
+		}
+		do = inGit
 	}
 
 	if slices.Contains(noticesWrongDisk, kind) {
@@ -424,6 +434,7 @@ func (s *simulation) step() (busy bool, err error) {
 		s.checkPeople(),
 		s.checkReturns(),
 		s.checkMonEdits(),
+		s.checkGit(),
 	)
 }
 
@@ -517,13 +528,14 @@ func (s *simulation) checkKeysOpenOSDs() (err error) {
 func (s *simulation) checkCommand(_ ceph.Target, cmd ceph.Command) {
 	switch cmd.Prefix {
 	case "osd pool rm", "osd pool delete":
-		if s.inv.inUse {
+		if s.inv.inUse && !s.mayDeletePool(fmt.Sprint(cmd.Args["pool"])) {
 			s.inv.fail(fmt.Errorf("rule confirmed-deletion: %s, although the pool is in use", cmd))
 		}
 	case "osd out", "osd destroy", "osd purge":
 		defer s.asSimulation()()
 		s.logf("  %s", cmd)
 		s.osdCommands++
+		s.inv.fail(s.checkNoStaleProof(cmd))
 		s.replacedInPlace = s.replacedInPlace || slices.ContainsFunc(s.osds(), osd.inPlace)
 		// osd out has the argument ids, and the other two have id. A missing id is printed as "<nil>".
 		ids, _ := cmd.Args["ids"].([]string)

@@ -70,6 +70,8 @@ const (
 	wellFilled = "well filled"
 	// swapIsRequest sets spec.storage.replaceSwappedDisks.
 	swapIsRequest = "swap is the request"
+	// monsOnPVCs creates the mons on PVCs.
+	monsOnPVCs = "mons on PVCs"
 )
 
 // has reports whether the shape has a layout or trait.
@@ -81,7 +83,7 @@ func (s shape) onPVCs() bool { return strings.HasSuffix(s.layout(), "PVCs") }
 
 // event is one user action or fault.
 type event struct {
-	// Kind is a key of eventKinds, livenessKinds or applicationKinds, or is loseKubernetes.
+	// Kind is a key of eventKinds, livenessKinds, applicationKinds or gitKinds, or is loseKubernetes.
 	Kind string
 	// Pick selects the node, OSD or variant among those that exist at the time. See among.
 	Pick int
@@ -266,6 +268,7 @@ func TestSimulate(t *testing.T) {
 // simulate plays the history of one seed, adds its outcome to found, and fails the test if it has a defect.
 func simulate(t *testing.T, seed int, found *findings) {
 	h := historyOf(seed).sometimesRestored(seed).sometimesOnSquid(seed).sometimesCramped(seed).sometimesRealDisks(seed).sometimesWithLeftovers(seed)
+	h = h.sometimesInGit(seed)
 	defer clustersByShape.Delete(h.shape) // there are too many shapes to keep
 
 	// A fixture that fails ends the test at once, and must still count as a failure.
@@ -401,6 +404,9 @@ func (s shape) cluster(f *fixture) *cephv1.CephCluster {
 	cl.Spec.DisruptionManagement.ManagePodBudgets = new(!s.has(noBudgets))
 	if s.has(onHostNetwork) {
 		cl.Spec.Network.Provider = cephv1.NetworkProviderHost
+	}
+	if s.has(monsOnPVCs) {
+		cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: new("fast")}}
 	}
 
 	switch s.layout() {
