@@ -40,7 +40,7 @@ func specUsesPVCs(cl *cephv1.CephCluster) bool {
 func (c *Controller) readStorage(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
 	if specUsesPVCs(cl) || observed.State.List.FailedMove != "" {
 		resolver := consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}
-		observed.OwnClasses, err = resolver.OwnClasses(ctx, c.Cache)
+		observed.OwnClasses, err = resolver.OwnClasses(ctx, c.Cache, cl.Generation)
 		if err != nil {
 			return err
 		}

@@ -71,7 +71,7 @@ func (c *Provisioner) readDeviceSets(
 	}
 
 	resolver := consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}
-	own, err := resolver.OwnClasses(ctx, c.Cache)
+	own, err := resolver.OwnClasses(ctx, c.Cache, cl.Generation)
 	if err != nil {
 		return observed, err
 	}

@@ -1,6 +1,7 @@
 package consumers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -14,10 +15,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// OwnClasses returns the StorageClasses whose volumes are in the cluster. It lists the classes from cache.
-func (r Resolver) OwnClasses(ctx context.Context, cache client.Reader) (volumes.OwnClasses, error) {
-	classes, err := kube.List(ctx, cache, &storagev1.StorageClassList{})
-	if err != nil {
+// OwnClasses returns the StorageClasses whose volumes are in the cluster. generation is that of the CephCluster.
+func (r Resolver) OwnClasses(ctx context.Context, cache client.Reader, generation int64) (volumes.OwnClasses, error) {
+	// A class may be applied together with the spec that names it, and reach the cache later than that spec. So the cache only
+	// shows when a class has changed. The classes are read live then, and after each edit of the spec.
+	cached, cacheErr := kube.List(ctx, cache, &storagev1.StorageClassList{})
+	classes, liveErr := kit.Memo(ctx, "StorageClasses", []any{generation, cached.Items}, func() (*storagev1.StorageClassList, error) {
+		return kube.List(ctx, r.Live, &storagev1.StorageClassList{})
+	})
+	if err := cmp.Or(cacheErr, liveErr); err != nil {
 		return volumes.OwnClasses{}, fmt.Errorf("listing StorageClasses: %w", err)
 	}
 

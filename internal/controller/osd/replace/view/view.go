@@ -167,7 +167,7 @@ func read(ctx context.Context, reader access.Reader, cl *cephv1.CephCluster, liv
 	}
 	if len(cl.Spec.Storage.StorageClassDeviceSets) > 0 {
 		resolver := consumers.Resolver{Live: reader.Live, Namespace: cl.Namespace, OperatorNamespace: reader.Operator.Namespace}
-		snapshot.OwnClasses, err = resolver.OwnClasses(cachedCtx, reader.Cache)
+		snapshot.OwnClasses, err = resolver.OwnClasses(cachedCtx, reader.Cache, cl.Generation)
 		if err != nil {
 			return nil, err
 		}
