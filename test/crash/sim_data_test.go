@@ -16,6 +16,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephfs "github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
@@ -96,8 +97,7 @@ func (d directory) remove(s *simulation) error {
 	return nil
 }
 
-// storeContent stands for all objects of gitStore, because a fake gateway keeps none in Ceph. The bucket of the store's user blocks
-// the deletion.
+// storeContent stands for all objects of gitStore, because a fake gateway keeps none in Ceph. The store's buckets block its deletion.
 type storeContent struct{}
 
 var storeObject = ceph.Object{Pool: gitStore + ".rgw.buckets.data", Name: "objects"}
@@ -163,7 +163,7 @@ func (o *s3Object) readable(s *simulation, resource string) bool {
 
 func (o *s3Object) destroyed(s *simulation) bool {
 	bucket := s.git.gateways.of(gitStore).Buckets[o.bucket]
-	return bucket == nil || len(bucket.Objects) == 0
+	return bucket == nil || len(bucket.Objects) == 0 || !slices.Contains(s.ceph.Pools(), storeObject.Pool)
 }
 
 func (o *s3Object) remove(s *simulation) error {
@@ -176,10 +176,12 @@ type gateways struct {
 	s             *simulation
 	byStore       map[string]*rgwtest.Gateway
 	generatedKeys int
+	// listed holds the buckets that listBucketsInCeph has written.
+	listed map[string]bool
 }
 
 func newGateways(s *simulation) *gateways {
-	return &gateways{s: s, byStore: map[string]*rgwtest.Gateway{}}
+	return &gateways{s: s, byStore: map[string]*rgwtest.Gateway{}, listed: map[string]bool{}}
 }
 
 // of returns the gateway of a store. Its admin user has the key that the fake radosgw-admin gives out.
@@ -222,6 +224,23 @@ func (g *gateways) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 	}
 	return nil, syscall.ECONNREFUSED
+}
+
+// listBucketsInCeph keeps a RADOS object for each bucket of gitStore, as a real gateway does. The deletion of a store looks there.
+// A write that fails for lack of a quorum is repeated in the next round.
+func (g *gateways) listBucketsInCeph() {
+	root := rgw.Location(gitStore + ".rgw.meta:root")
+	buckets := g.of(gitStore).Buckets
+	for name := range buckets {
+		if !g.listed[name] && g.s.ceph.WriteObject(g.s.ctx, root.Object(name), nil) == nil {
+			g.listed[name] = true
+		}
+	}
+	for name := range g.listed {
+		if buckets[name] == nil && g.s.ceph.RemoveObject(g.s.ctx, root.Object(name)) == nil {
+			delete(g.listed, name)
+		}
+	}
 }
 
 // request reports whether gitStore grants an application's request.

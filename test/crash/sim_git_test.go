@@ -372,6 +372,7 @@ func (s *simulation) checkGit() (err error) {
 	for _, h := range s.git.holders {
 		err = errors.Join(err, s.checkData(h), s.checkClaimKeys(h), s.applyMissing(h))
 	}
+	s.git.gateways.listBucketsInCeph()
 	return errors.Join(err, s.checkLostPool(), s.checkMonStores())
 }
 
