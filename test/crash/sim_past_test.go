@@ -223,6 +223,11 @@ var pastFailures = map[string]history{
 	"a mon outlives its kubelet and its Node": {shape{4, "raw", "size 3"}, 0, 9, []event{
 		{"container statuses", 0, 0}, {"start applications", 0, 1}, {"dead kubelet", 0, 16}, {"delete node", 0, 1}, {"expect progress", 0, 0},
 	}},
+	"a StorageClass reaches the cache later than the spec": {shape{5, "shared metadata device, no budgets, host network, Ceph 19, real disks, no serial numbers", "object store"}, 20, 226, []event{
+		{"leftovers", 51, 0}, {"container statuses", 0, 0}, {"undelete", 43, 1}, {"prune", 8, 8}, {"prune", 14, 4},
+		{"edit", 58, 2}, {"evict", 32, 4}, {"power off", 19, 0}, {"Ceph errors", 51, 0}, {"confirm cleanup", 47, 1},
+		{"mon volumes", 33, 8},
+	}},
 	// The next two are written by hand, so that CI plays every one of gitKinds.
 	"every kind is renamed and pruned, and reverted in time": {shape{3, "raw, one disk", "size 3"}, 20, 1, []event{
 		{"start Git", 0, 0}, {"Git rename", 0, 0}, {"Git rename", 9, 0}, {"Git rename", 2, 0}, {"Git rename", 19, 0}, {"Git rename", 13, 0},
