@@ -26,6 +26,9 @@ func statusCmd(c *connection) *cobra.Command {
 		view, err := status.Read(ctx, p, target)
 		view.AllDevices = *devices
 		view.AllPools = *pools
+		if *pools && err == nil {
+			view.ReadPromises(ctx, p)
+		}
 		return view, err
 	})
 

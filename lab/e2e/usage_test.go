@@ -72,7 +72,8 @@ func TestVolumeUsage(t *testing.T) {
 			_, err := g.try(ctx, t, "status --pools", 0, `pair .* GiB +recovers`)
 			return err
 		})
-		g.run(t, "status --pools", 0, `(?s)Usable +\S+ GiB in .*Single fault +(degraded|I/O stops): if host node\d fails.*replicapool [^\n]*it needs 3 and has 3.*pair [^\n]*recovers if host node\d is lost`)
+		g.run(t, "status --pools", 0, `(?s)Usable +\S+ GiB in .*Single fault +(degraded|I/O stops): if host node\d fails.*Pools.*it needs 3 and has 3`)
+		g.run(t, "status --pools", 0, `pair [^\n]*recovers if host node\d is lost`)
 		g.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "cephblockpool", "pair", "--wait=false")
 	})
 	t.Run("dashboard", func(t *testing.T) {

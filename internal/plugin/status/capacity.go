@@ -89,10 +89,3 @@ func (f SingleFault) line() string {
 	}
 	return f.Worst.String()
 }
-
-func poolRows(pools []capacity.Pool) (rows [][]string) {
-	for _, p := range pools {
-		rows = append(rows, []string{p.Name, kit.Bytes(float64(p.Stored)), kit.Bytes(float64(p.Free)), p.Recovery.String()})
-	}
-	return rows
-}

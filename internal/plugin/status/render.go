@@ -26,20 +26,23 @@ import (
 // maxCauses limits the causes, so that the figures below them stay on the screen while many things are wrong.
 const maxCauses = 3
 
+// screenLines is the height that the status keeps to during a problem, unless the problems alone need more.
+const screenLines = 30
+
 // Render writes the verdict and the worst causes, and then the figures. With -o wide, it writes all causes and all lists.
 func (v View) Render(out io.Writer) error {
 	page := display.NewPage(out)
-	v.writeDiagnosis(page)
 
-	page.Paragraph()
-	page.Fields(slices.Concat(v.healthFields(), v.daemonFields(), v.capacityFields(), v.setupFields())...)
+	// A problem must not scroll out of sight. Warnings, notes and versions make room for it.
+	brief := v.Diagnosis.State == why.Problem && !page.Wide() && !v.fitsScreen()
+	v.writeSummary(page, brief)
 
 	// A problem usually holds up an upgrade, so the stages' times would mean little.
 	if v.Diagnosis.State != why.Problem || page.Wide() {
 		writeTable(page, "Upgrade", upgradeRows(v.Upgrade), "DAEMONS", "NEW IMAGE", "TIME LEFT")
 	}
 	if v.AllPools || page.Wide() {
-		writeTable(page, "Pools", poolRows(v.Pools), "NAME", "STORED", "USABLE", "LARGEST FAILURE DOMAIN")
+		v.writePools(page)
 	}
 	if v.AllDevices || page.Wide() {
 		writeTable(page, "Devices", deviceRows(v.Nodes), "NODE", "DEVICE", "SIZE", "TYPE", "USED", "REASON", "WHY")
@@ -48,7 +51,9 @@ func (v View) Render(out io.Writer) error {
 		writeTable(page, "CSI drivers", driverRows(v.Drivers), "NAME", "PHASE", "CONTROLLER", "NODES", "MESSAGE")
 	}
 
-	why.WriteNotes(page, v.Diagnosis.Notes)
+	if !brief {
+		why.WriteNotes(page, v.Diagnosis.Notes)
+	}
 	if len(v.Problems) > 0 {
 		page.Paragraph()
 		page.Text("Not shown: " + kit.FewOf(v.Problems, "; "))
@@ -56,12 +61,35 @@ func (v View) Render(out io.Writer) error {
 	return page.Err()
 }
 
-func (v View) writeDiagnosis(page display.Page) {
+// fitsScreen reports whether the whole summary and the notes have room in screenLines.
+func (v View) fitsScreen() bool {
+	var text strings.Builder
+	page := display.NewPage(&text)
+	const brief = false
+	v.writeSummary(page, brief)
+	why.WriteNotes(page, v.Diagnosis.Notes)
+	return strings.Count(text.String(), "\n") <= screenLines
+}
+
+// writeSummary writes the diagnosis and the figures.
+func (v View) writeSummary(page display.Page, brief bool) {
 	limit := maxCauses
-	if page.Wide() {
+	software := v.softwareFields()
+	switch {
+	case page.Wide():
 		limit = v.Diagnosis.Causes()
+	case brief:
+		limit = min(limit, len(v.Diagnosis.RootCauses))
+		software = nil
 	}
 
+	v.writeDiagnosis(page, limit)
+	page.Paragraph()
+	page.Fields(slices.Concat(v.healthFields(), v.daemonFields(), v.capacityFields(), v.diskFields(), software, v.upgradeFields())...)
+}
+
+// writeDiagnosis writes the verdict and up to limit causes.
+func (v View) writeDiagnosis(page display.Page, limit int) {
 	v.Diagnosis.WriteVerdict(page, limit)
 	if all := v.Diagnosis.Causes(); all > limit {
 		page.Paragraph()
@@ -176,6 +204,9 @@ func (v View) daemonFields() (fields []display.Field) {
 	if len(v.PGs) > 0 {
 		fields = append(fields, dataField(v.PGs))
 	}
+	if v.Recovery != nil {
+		fields = append(fields, display.Field{Label: "Recovery", Value: v.Recovery.line()})
+	}
 	return fields
 }
 
@@ -221,12 +252,15 @@ func dataField(states []cephstatus.StateCount) display.Field {
 	return field
 }
 
-// setupFields returns the disks, the CSI drivers and the version of Ceph.
-func (v View) setupFields() (fields []display.Field) {
+func (v View) diskFields() []display.Field {
 	if disks := describeDisks(v.Nodes); disks != "" {
-		fields = append(fields, display.Field{Label: "Disks", Value: disks})
+		return []display.Field{{Label: "Disks", Value: disks}}
 	}
+	return nil
+}
 
+// softwareFields returns the CSI drivers and the version of Ceph.
+func (v View) softwareFields() (fields []display.Field) {
 	var drivers []string
 	for _, d := range v.Drivers {
 		kind, _ := layout.TypeOf(d.Name)
@@ -239,11 +273,15 @@ func (v View) setupFields() (fields []display.Field) {
 	if version := v.Cluster.Status.CephVersion; version != nil {
 		fields = append(fields, display.Field{Label: "Ceph", Value: strings.TrimSpace(version.Version + " " + version.Image)})
 	}
-	if v.Upgrade != nil {
-		progress, left := upgradeLine(v.Upgrade)
-		fields = append(fields, display.Field{Label: "Upgrade", Value: progress + ", " + left + " if nothing holds it up"})
-	}
 	return fields
+}
+
+func (v View) upgradeFields() []display.Field {
+	if v.Upgrade == nil {
+		return nil
+	}
+	progress, left := upgradeLine(v.Upgrade)
+	return []display.Field{{Label: "Upgrade", Value: progress + ", " + left + " if nothing holds it up"}}
 }
 
 func driverRows(list []csiv1.Driver) (rows [][]string) {

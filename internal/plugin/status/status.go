@@ -39,6 +39,10 @@ type View struct {
 	// PGs counts the placement groups by their state. It is empty unless a mgr answers.
 	PGs   []cephstatus.StateCount `json:"pgs,omitempty"`
 	Pools []capacity.Pool         `json:"pools,omitempty"`
+	// Recovery is nil unless Ceph is copying data, or is about to.
+	Recovery *Recovery `json:"recovery,omitempty"`
+	// Promised is the sum of the sizes of each pool's volumes, in bytes. Only ReadPromises sets it.
+	Promised map[string]int64 `json:"promised,omitempty"`
 	// SingleFault is nil if the cluster is external, is stopped, or has never answered.
 	SingleFault *SingleFault `json:"singleFault,omitempty"`
 	// KeptBuckets and KeptBytes are the number and the size of the buckets that have outlived their claims.
@@ -181,6 +185,7 @@ func (v *View) setCapacity(live *why.Live) {
 	pgs := live.Status.PGMap
 	if live.HasMgr {
 		v.PGs = pgs.ByState
+		v.Recovery = recoveryOf(pgs)
 	}
 
 	var raw capacity.Raw

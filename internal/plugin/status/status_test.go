@@ -111,7 +111,7 @@ func TestRenderStatus(t *testing.T) {
 
 // With 100 nodes and 200 pools, the status only counts the disks and pools, and lists no device.
 func TestStatusOfALargeClusterFitsOneScreen(t *testing.T) {
-	const screenLines = 24
+	const smallScreen = 24
 
 	v := sampleView()
 	v.Problems = nil
@@ -150,8 +150,8 @@ func TestStatusOfALargeClusterFitsOneScreen(t *testing.T) {
 	if strings.Contains(out.String(), "/dev/") {
 		t.Errorf("the status names a device, want only counts:\n%s", &out)
 	}
-	if lines := strings.Count(out.String(), "\n"); lines > screenLines {
-		t.Errorf("the status has %d lines, want at most %d:\n%s", lines, screenLines, &out)
+	if lines := strings.Count(out.String(), "\n"); lines > smallScreen {
+		t.Errorf("the status has %d lines, want at most %d:\n%s", lines, smallScreen, &out)
 	}
 }
 
