@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -35,6 +36,13 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 	}
 
 	unknown := fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())
+
+	// A synonym comes before the spelling, by which "delete" would lead to its opposite, "undelete".
+	for _, sub := range cmd.Commands() {
+		if slices.Contains(sub.SuggestFor, args[0]) {
+			return fmt.Errorf("%s; did you mean %s?", unknown, sub.Name())
+		}
+	}
 	if similar := cmd.SuggestionsFor(args[0]); len(similar) > 0 {
 		return fmt.Errorf("%s; did you mean %s?", unknown, strings.Join(similar, " or "))
 	}

@@ -14,6 +14,8 @@ func TestBadInputIsOneLine(t *testing.T) {
 
 	for line, want := range map[string]string{
 		"stauts":                                 "did you mean status?",
+		"volume delete data":                     "did you mean purge?",
+		"volume restore data":                    "did you mean undelete?",
 		"osd repalce 1":                          "did you mean replace?",
 		"osd replace stauts":                     "did you mean status?",
 		"osd replace 5 x":                        "invalid OSD id",

@@ -113,6 +113,7 @@ func (c *connection) deletion(cmd *cobra.Command, target plugin.Target, name, vo
 
 func undeleteCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "undelete PVC|STORED_AS", Short: "Attach the volume of a deleted PVC, or an orphan, to a PVC", Args: cobra.ExactArgs(1)}
+	cmd.SuggestFor = []string{"restore", "recover"}
 	volumeFlag := cmd.Flags().String("volume", "", "the PersistentVolume or STORED_AS, if several volumes have had the PVC")
 	to := cmd.Flags().String("to", "", "NAME or NAMESPACE/NAME of a new or pending PVC (default: the former PVC)")
 
@@ -128,6 +129,7 @@ func undeleteCmd(c *connection) *cobra.Command {
 func purgeVolumeCmd(c *connection) *cobra.Command {
 	var confirm string
 	cmd := &cobra.Command{Use: "purge STORED_AS|--all", Short: "Remove the volume of a deleted PVC, or an orphan", Args: cobra.MaximumNArgs(1)}
+	cmd.SuggestFor = []string{"delete", "rm"}
 	withConfirmFlag(&confirm, cmd)
 	all := cmd.Flags().Bool("all", false, "purge the deleted PVCs of all namespaces and Ceph clusters, and end the protection of all others")
 

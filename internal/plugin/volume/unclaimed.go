@@ -48,10 +48,6 @@ func (d Deletion) matches(pv *corev1.PersistentVolume) bool {
 	return ours && unclaimed && d.selects(volumes.Claim(pv), pv.Name, usage.UUIDOf(pv.Spec.CSI.VolumeHandle))
 }
 
-func (d Deletion) notFound() error {
-	return fmt.Errorf("no volume is kept for a deleted PVC %s: see `kubectl castellan volume ls --deleted`", d.PVC)
-}
-
 // unclaimed is a volume that no PVC uses. It has either a PersistentVolume, or the record of an orphan.
 type unclaimed struct {
 	pv     *corev1.PersistentVolume

@@ -37,6 +37,11 @@ func patchVolume(ctx context.Context, c client.Client, pv *corev1.PersistentVolu
 // Undelete binds a volume that no PVC uses to a PVC, and waits until they are bound. to is the NAME or NAMESPACE/NAME of a
 // new or pending PVC; "" creates the former PVC again.
 func Undelete(ctx context.Context, p *plugin.Plugin, d Deletion, to string) (none plugin.Outcome, _ error) {
+	d, err := d.withNamespaceFromName(ctx, p.Client)
+	if err != nil {
+		return none, err
+	}
+
 	found, err := d.find(ctx, p)
 	if err != nil {
 		return none, err
@@ -275,7 +280,7 @@ func findVolume(ctx context.Context, c client.Reader, d Deletion, to client.Obje
 
 	// Undelete has made sure that only one volume matches.
 	if len(found) != 1 {
-		return nil, false, d.notFound()
+		return nil, false, d.explainNotFound(ctx, c)
 	}
 	pv := found[0]
 
