@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,10 +12,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/recovery/attach"
 	"github.com/castellan-storage/castellan/internal/recovery/monrepair"
 	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
@@ -24,6 +27,8 @@ import (
 // the CephCluster no longer records a restore. The identity keeps all claims from getting new storage until this step has
 // left nothing undecided, however many runs that takes.
 const stepVolumes = "volumes"
+
+const damageGuide = names.DocsURL + "operations/troubleshooting.md#a-filesystem-is-damaged"
 
 // inCeph has the volumes and buckets that were found in Ceph.
 type inCeph struct {
@@ -87,7 +92,6 @@ func (f inCeph) names() sets.Set[string] {
 
 // awaitCeph reads the volumes and buckets once Ceph serves them.
 func (r *run) awaitCeph(ctx context.Context) (found inCeph, _ error) {
-	const skipHint = "to give up a %s, whose claims then get EMPTY storage, name it with --skip"
 	haveVolumes := false
 
 	err := r.Await(ctx, func(ctx context.Context) (string, error) {
@@ -104,7 +108,7 @@ func (r *run) awaitCeph(ctx context.Context) (found inCeph, _ error) {
 			query := provisioned.Query{Skip: r.skippedInAnyRun(), Except: inputs.Volumes.Settled(), JournalNamespaces: inputs.JournalNamespaces}
 			found.volumes, err = r.Volumes(ctx, r.Namespace, query)
 			if err != nil {
-				return fmt.Sprintf("the volumes: %v (each filesystem needs its CephFilesystem; "+skipHint+")", err, "volume, pool or filesystem"), nil
+				return r.awaitedForVolumes(ctx, err)
 			}
 			haveVolumes = true
 		}
@@ -112,11 +116,59 @@ func (r *run) awaitCeph(ctx context.Context) (found inCeph, _ error) {
 		var err error
 		found.buckets, err = r.readBuckets(ctx)
 		if err != nil {
-			return fmt.Sprintf("the buckets: %v ("+skipHint+")", err, "store or zone"), nil
+			return fmt.Sprintf("the buckets: %v", err), nil
 		}
 		return "", nil
 	})
-	return found, err
+
+	// Only the user can tell whether storage is lost for good, so no wait offers to give it up.
+	if err != nil {
+		return found, fmt.Errorf("%w; run the command again, or see %s#what-can-go-wrong", err, disksGuide)
+	}
+	return found, nil
+}
+
+// awaitedForVolumes says what the restore waits for while the volumes cannot be read. That is usually an MDS, although the
+// error then tells only of commands that hang.
+func (r *run) awaitedForVolumes(ctx context.Context, readErr error) (string, error) {
+	var resources cephv1.CephFilesystemList
+	if err := r.Client.List(ctx, &resources, client.InNamespace(r.Namespace)); err != nil {
+		return "", err
+	}
+
+	fsmap, err := fs.New(r.ceph).Dump(ctx)
+	if err != nil {
+		return cmp.Or(awaitedResource(resources.Items, r.plan.Skip), "the volumes: "+readErr.Error()), nil
+	}
+	return cmp.Or(awaitedFilesystem(fsmap, resources.Items, r.plan.Skip), "the volumes: "+readErr.Error()), nil
+}
+
+// awaitedFilesystem says what the first filesystem that does not serve its files lacks, or returns "".
+func awaitedFilesystem(fsmap fs.Map, resources []cephv1.CephFilesystem, skip []string) string {
+	for _, filesystem := range fsmap.Filesystems {
+		mdsMap := filesystem.MDSMap
+		name := mdsMap.FSName
+		switch {
+		case slices.Contains(skip, name) || mdsMap.NeverServed() || mdsMap.Serving():
+			continue
+		case !slices.ContainsFunc(resources, func(f cephv1.CephFilesystem) bool { return f.Name == name }):
+			return "CephFilesystem " + name + ": apply it, so that its MDS starts"
+		case len(mdsMap.Damaged) > 0:
+			return "the repair of filesystem " + name + ", which has a damaged rank: see " + damageGuide
+		}
+		return "the MDS of " + name
+	}
+	return ""
+}
+
+// awaitedResource stands in for awaitedFilesystem while Ceph does not answer.
+func awaitedResource(resources []cephv1.CephFilesystem, skip []string) string {
+	for _, f := range resources {
+		if !slices.Contains(skip, f.Name) && !cephv1.IsConditionTrue(f.Status.Conditions, names.ConditionReady) {
+			return "the MDS of " + f.Name
+		}
+	}
+	return ""
 }
 
 // skipped returns what the user has skipped in this run and, of the volumes and buckets, in earlier ones.
