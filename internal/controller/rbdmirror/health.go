@@ -204,8 +204,10 @@ func (s state) readReports(image images.MirroredImage) replica {
 	combined.splitBrain = combined.splitBrain || bothPrimary
 
 	// This site's daemon says whether the image is primary. A site that only sends has no daemon, so its images count as
-	// primary.
-	combined.primaryHere = image.Reports[""].Description == primaryReport || s.Local.PoolMirroring.Source() == nil
+	// primary, unless the peer's daemon says that its own image is.
+	primaryAtPeer := slices.ContainsFunc(reports, func(report images.Report) bool { return report.Description == primaryReport })
+	onlySends := s.Local.PoolMirroring.Source() == nil && !primaryAtPeer
+	combined.primaryHere = image.Reports[""].Description == primaryReport || onlySends
 	return combined
 }
 
@@ -242,13 +244,18 @@ func (s state) problem(image replica) *copies.Problem {
 		Plugin(s.Pool.Namespace, "rbd mirror image snapshot %s/%s", s.locationAt(primary), image.name)
 	problem := &copies.Problem{Name: image.name, Reason: image.copy(s.Now).Judge(s.Now)}
 
-	// Each message is followed by the names of the images that have the problem, so some end in "for" or "of". The first two
+	// Each message is followed by the names of the images that have the problem, so some end in "for" or "of". The first three
 	// cases ignore the judgement of the copy's age, because they make the reported times meaningless.
 	switch {
 	case image.missing:
 		problem.Reason = copies.ReasonNeverCopied
 		problem.Message = string(secondary) + " has no copy of"
 		problem.Remedy = advice.Do("a new image or a resync gets one within a minute").Otherwise(checkDaemon)
+
+	case !image.primaryHere && s.Local.PoolMirroring.Source() == nil:
+		problem.Reason = ReasonImages
+		problem.Message = "this site has no peer to copy from, so nothing updates its copy of"
+		problem.Remedy = advice.Do("list the peer's Secret in " + peersField + " of the pool").Otherwise(pairRemedy)
 
 	case image.state != images.Replaying && image.state != images.Syncing:
 		problem.Reason = ReasonImages

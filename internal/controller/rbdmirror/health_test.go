@@ -117,7 +117,10 @@ func TestCopiesAreJudgedByAge(t *testing.T) {
 			reason: copies.ReasonNotChecked,
 		},
 
-		"no snapshots are taken": {report: hourOld, reason: copies.ReasonBehind, message: "at the peer, run kubectl castellan rbd mirror image snapshot p/IMAGE"},
+		"no snapshots are taken": {
+			report: hourOld, reason: copies.ReasonBehind,
+			message: "at the peer, take a snapshot of each, beginning with: kubectl castellan -n rook-ceph rbd mirror image snapshot p/vol",
+		},
 		"snapshots are not copied": {
 			primaryHere: true, report: snapshots(time.Hour, time.Minute),
 			reason: copies.ReasonBehind, message: "vol (of 2027-01-15T07:00:00Z) (remedy: check the link, and the log of Deployment rook-ceph-rbd-mirror-a at the peer",
@@ -125,7 +128,8 @@ func TestCopiesAreJudgedByAge(t *testing.T) {
 
 		"no snapshot followed the pairing": {
 			primaryHere: true, report: `{"remote_snapshot_timestamp":1,"replay_state":"idle"}`,
-			reason: copies.ReasonNeverCopied, message: "at this site, run kubectl castellan rbd mirror image snapshot", unsynced: true,
+			reason: copies.ReasonNeverCopied, unsynced: true,
+			message: "at this site, take a snapshot of each, beginning with: kubectl castellan -n rook-ceph rbd mirror image snapshot",
 		},
 		"a first copy advances": {
 			report: advancing,

@@ -97,6 +97,7 @@ func TestImageHealth(t *testing.T) {
 		"two primaries":      {local: primary, remote: primary, want: "SplitBrain ERROR 0 earlier"},
 	} {
 		s := state{Now: now, Services: map[int]rbd.PoolService{0: {Leader: true}}, Schedules: every("5m", rbd.Level{WholePool: true})}
+		s.Pool = &cephv1.CephBlockPool{}
 		s.Local.PoolMirroring.Peers = []images.Peer{{Direction: images.BothWays, MirrorUUID: "m"}}
 		s.Local.Mirroring.Images = []images.MirroredImage{{ID: "a", BySnapshots: true, Reports: map[string]images.Report{"": tt.local, "m": tt.remote}}}
 		status, c := s.health(cephv1.MirroringStatusSpec{LastSyncedSnapshot: "earlier"})
