@@ -63,6 +63,8 @@ type Set struct {
 	Registered []string
 	// Remove removes all daemons. Set it once nothing blocks the deletion of Owner.
 	Remove bool
+	// ServesClients means that applications connect to each daemon, so that one that is down is an outage; see Service.
+	ServesClients bool
 	// DeleteLostPods makes ObserveRollout set State.Lost. See ObserveLostPods for when that is safe.
 	DeleteLostPods bool
 
@@ -107,6 +109,8 @@ type State struct {
 	secrets sets.Set[string]
 	// external means that the Ceph cluster may have daemons and users of its own with the same names.
 	external bool
+	// now is when the rollout was observed.
+	now time.Time
 }
 
 // Watches returns the watches of the Deployments, pods and Secrets of a type, of the kinds of
@@ -172,6 +176,7 @@ func (s *State) Read(ctx context.Context, reader access.Reader) error {
 
 // ObserveRollout sets Rollout and Lost. Call it last, like rollout.Observe.
 func (s *State) ObserveRollout(ctx context.Context, reader access.Reader, cluster access.Cluster) (err error) {
+	s.now = kit.Now(ctx)
 	if s.set.DeleteLostPods {
 		s.Lost, err = ObserveLostPods(ctx, reader, s.AllPods(), ForceDeleteAfter)
 		if err != nil {
@@ -401,6 +406,18 @@ func (s State) Problem(id string) *cephv1.Problem {
 	return nil
 }
 
+// Service returns some of the daemons as one service.
+func (s State) Service(ids ...string) Service {
+	service := Service{Owner: s.set.Owner}
+	for _, id := range ids {
+		if deployment := s.Deployments[id]; deployment != nil {
+			service.Deployments = append(service.Deployments, deployment)
+			service.Pods = append(service.Pods, s.Pods[id]...)
+		}
+	}
+	return service
+}
+
 // stillRunning names what still runs of a removed daemon, or returns "".
 func (s State) stillRunning(id string) string {
 	if s.set.Running != nil {
@@ -431,6 +448,10 @@ func (s State) notReady() *kit.Wait {
 		wait := &kit.Wait{Reason: ReasonNotReady, Message: "Deployment " + deployment.Name + " is not ready"}
 		if cause := s.Problem(id); cause != nil {
 			wait = &kit.Wait{Reason: ReasonNotReady, Severity: cephv1.Blocked, Message: cause.Message, Remedy: cause.Remedy}
+		}
+		if s.set.ServesClients && deployment.Status.ReadyReplicas == 0 {
+			wait.For = PollDown
+			wait = cmp.Or(s.Service(id).Outage(s.now, ReasonNotReady, "Deployment "+deployment.Name+" serves no clients"), wait)
 		}
 		plan.Await(wait)
 	}

@@ -15,7 +15,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/access/child"
-	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
@@ -258,16 +257,11 @@ func (s *state) dropAdoptedCacheLimit(filesystem *cephv1.CephFilesystem, id stri
 // and all other daemons stand by.
 func (s *state) notReady(filesystem *cephv1.CephFilesystem, ranks int) *kit.Wait {
 	mdsMap := s.fs.MDSMap
-	if mdsMap.Offline() {
-		return child.Blocked(ReasonOffline, "filesystem "+filesystem.Name+" was taken offline in Ceph",
-			advice.Do("if it is safe now, let the daemons join").Plugin(filesystem.Namespace, "ceph fs set %s joinable true", filesystem.Name).
-				Then("or, if it was set down").Plugin(filesystem.Namespace, "ceph fs set %s down false", filesystem.Name))
+	if outage := s.outage(filesystem); outage != nil {
+		return outage
 	}
 
 	wait := &kit.Wait{Reason: ReasonMDSNotReady, For: pollWaiting}
-	if len(mdsMap.Damaged) > 0 {
-		wait.Severity = cephv1.Blocked
-	}
 	var daemonProblems []string
 	for _, id := range s.IDs {
 		deployment := s.Deployments[id]
@@ -317,8 +311,7 @@ func rankProblems(mdsMap fs.MDSMap, ranks int) (problems []string) {
 		var problem string
 		holder, held := mdsMap.Rank(rank)
 		switch {
-		case slices.Contains(mdsMap.Damaged, rank):
-			problem = "is damaged"
+
 		case !held:
 			problem = "has no daemon"
 		case !holder.Up():

@@ -207,17 +207,18 @@ func (c *controller) observeServers(ctx context.Context, observed *state, cluste
 	}
 
 	observed.servers, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type:       names.NFS,
-		Owner:      observed.NFS,
-		Labels:     observed.Labels(),
-		IDLabel:    IDLabel,
-		IDs:        observed.ids(),
-		Remove:     observed.removing(),
-		User:       observed.User,
-		Deployment: observed.Deployment,
-		Registered: registered,
-		Register:   observed.addGraceMember,
-		Unregister: observed.removeGraceMember,
+		Type:          names.NFS,
+		ServesClients: true,
+		Owner:         observed.NFS,
+		Labels:        observed.Labels(),
+		IDLabel:       IDLabel,
+		IDs:           observed.ids(),
+		Remove:        observed.removing(),
+		User:          observed.User,
+		Deployment:    observed.Deployment,
+		Registered:    registered,
+		Register:      observed.addGraceMember,
+		Unregister:    observed.removeGraceMember,
 		MayStop: func(ctx context.Context, request budget.Request) (budget.Answer, error) {
 			refusal, err := c.mayStop(ctx, observed, request.Daemons)
 			return budget.Answer{Refusal: refusal}, err

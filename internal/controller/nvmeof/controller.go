@@ -254,6 +254,7 @@ func (c controller) observeDaemons(ctx context.Context, observed *state, cluster
 
 	observed.daemons, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
 		Type:           names.NVMeOF,
+		ServesClients:  true,
 		Owner:          observed.gw,
 		Labels:         observed.labels(),
 		IDs:            ids,

@@ -306,7 +306,8 @@ func TestDeletionIsBlockedWhileInUse(t *testing.T) {
 		blocked("2 NVMe namespaces"),
 
 		ct.Create(volume("ours", gatewayB)),
-		blocked("PersistentVolume ours; 2 NVMe namespaces"),
+		blocked("PersistentVolume ours ("),
+		blocked("2 NVMe namespaces"),
 
 		ct.Edit(newGateway(), func(gw *gateway) { gw.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"} }),
 		blocked("PersistentVolume ours ("),
@@ -540,4 +541,10 @@ func TestOwnPool(t *testing.T) {
 		ready(),
 		configured(gatewayA, configKey, "pool = .mgr"),
 	)
+}
+
+func TestGatewayThatIsDownIsAnOutage(t *testing.T) {
+	single := newGateway()
+	single.Spec.Instances = 1
+	newFixture(t).Play(t, ct.Create(single), ready(), ct.Strand(), ct.ExpectOutage(single, gatewayA+" serves no clients", "is unschedulable"))
 }

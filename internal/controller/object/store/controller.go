@@ -299,6 +299,7 @@ func (*controller) Plan(_ *cephv1.CephObjectStore, cluster access.Cluster, obser
 	}
 
 	plan := observed.plan(cluster)
+	plan.Await(observed.outage()) // no other wait may hide it
 	plan.Status = observed.status()
 	plan.Next = poll
 	plan.Conditions = append(plan.Conditions, observed.advisories()...)

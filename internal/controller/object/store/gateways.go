@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
+	"github.com/castellan-storage/castellan/internal/daemons"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -202,10 +204,22 @@ func (s state) unavailable() *kit.Wait {
 		return nil
 	}
 
-	wait := &kit.Wait{Reason: ReasonNoGateway, Message: "no pod of Deployment " + s.deployment.Name + " is ready"}
+	wait := &kit.Wait{Reason: ReasonNoGateway, Message: "no pod of Deployment " + s.deployment.Name + " is ready", For: daemons.PollDown}
 	if cause := diagnose.Deployment(s.deployment, s.pods); cause != nil {
 		wait.Severity = cephv1.Blocked
 		wait.Problem = wait.Because(cause)
 	}
-	return wait
+	return cmp.Or(s.outage(), wait)
+}
+
+// outage returns the wait for a store whose gateways have served and are down, or nil. Gateways that a failover stops, or that
+// have lost their pools, are reported with that cause instead.
+func (s state) outage() *kit.Wait {
+	hasOtherCause := s.stepDownWait != nil || s.lossWait != nil
+	if hasOtherCause || s.deployment == nil || s.deployment.Status.ReadyReplicas > 0 {
+		return nil
+	}
+
+	gateways := daemons.Service{Owner: s.Store, Deployments: []*appsv1.Deployment{s.deployment}, Pods: s.pods}
+	return gateways.Outage(s.now, ReasonNoGateway, "no gateway serves S3")
 }
