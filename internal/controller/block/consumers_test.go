@@ -78,7 +78,7 @@ func TestAllBlockersOfAPoolAreInOneMessage(t *testing.T) {
 
 		childtest.Delete(p),
 		blocked(p, kit.ReasonHasDependents,
-			"CephBlockPoolRadosNamespace rook-ceph/a; CephObjectZone rook-ceph/z; PersistentVolume pv-rook-ceph", "1 image (p/i)"),
+			"CephBlockPoolRadosNamespace rook-ceph/a", "CephObjectZone rook-ceph/z", "PersistentVolume pv-rook-ceph", "1 image (p/i)"),
 		childtest.Verify(p, func(p *cephv1.CephBlockPool) error {
 			if message := fmt.Sprint(p.Status.Conditions); strings.Contains(message, names.ForceDeletionAnnotation) {
 				return fmt.Errorf("the annotation is suggested although it would not help: %s", message)

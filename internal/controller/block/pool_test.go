@@ -181,7 +181,7 @@ func TestTooManyPGsNamesARemedyThatWorks(t *testing.T) {
 	reconcilePool(t, f, scenario{
 		before: acts{childtest.Create(p)},
 		after: acts{
-			childtest.Expect(p, "Ready", "TooManyPGs", "PGs per OSD", "ceph config set global mon_max_pg_per_osd"),
+			childtest.Expect(p, "Ready", "TooManyPGs", "PGs per OSD", "raise mon_max_pg_per_osd", "spec.cephConfig.global"),
 		},
 	})
 

@@ -112,7 +112,7 @@ func TestPeerOfADeletedFilesystemStaysUntilItHasTheFiles(t *testing.T) {
 				write("/a/file"),
 				copied(30*time.Minute), // this is within its schedule
 				childtest.Delete(cephFS),
-				deletionBlocked(cephFS, "mirroring peer", "only after you remove the peer"),
+				deletionBlocked(cephFS, "mirroring peer", "first remove the peer", "or the other site loses their data too"),
 
 				childtest.Edit(cephFS, unmirror),
 				mirroringIs(ReasonNotCopied),

@@ -27,8 +27,7 @@ import (
 
 const (
 	setPreserve = "set spec.preserveFilesystemOnDelete to keep the data in Ceph"
-	// preserveOrCopyOut keeps what is stored in a filesystem.
-	preserveOrCopyOut = setPreserve + ", or copy it out"
+
 	// peerLosesData follows the step that ends the mirroring. Until then, a deletion here is repeated at the peer.
 	peerLosesData = ", or the other site loses their data too"
 )
@@ -106,7 +105,11 @@ func (c *controller) deletionBlocker(ctx context.Context, filesystem *cephv1.Cep
 	if !filesystem.PreservedOnDelete() && err == nil {
 		var data kit.Blockers
 		err = findData(ctx, filesystem, cluster, current.MDSMap, users, &data)
-		found = append(found, keptBy(preserveOrCopyOut, data)...)
+		for _, blocker := range data {
+			blocker.Keep = setPreserve + ", or copy it out"
+			blocker.Remedy = advice.Do("delete them only if you do not preserve the filesystem")
+			found = append(found, blocker)
+		}
 
 		if peers := peerNames(&current); len(peers) > 0 {
 			const removePeer = "remove the peer from spec.mirroring and wait until it is no longer listed here"

@@ -304,7 +304,7 @@ func TestPoolsOfOthersAreKept(t *testing.T) {
 				byHand(fs.Fail("myfs")),
 				byHand(fs.Remove("myfs")),
 			),
-			childtest.Expect(cephFS, "Ready", loss.Reason, "filesystem myfs was removed", "--recover"),
+			childtest.Expect(cephFS, "Ready", loss.Reason, "filesystem myfs was removed", "already holds data", "lost-storage.md#get-it-back"),
 			childtest.Delete(cephFS),
 			childtest.Gone(cephFS),
 			cephHas("myfs-metadata"),

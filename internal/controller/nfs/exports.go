@@ -146,7 +146,7 @@ func (s *state) planExports(cluster access.Cluster) kit.Plan {
 	mgrChecksPath := pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion).Major >= 20
 	for i, export := range desired {
 		export.ID = ids[export.Pseudo]
-		changes = kit.Join(changes, s.planExport(ExportField(i), export, mgrChecksPath))
+		changes = kit.Join(changes, s.planExport(i, export, mgrChecksPath))
 	}
 	if len(changes.Do) > 0 {
 		changes.Do = []kit.Action{kit.Each(changes.Do)}
@@ -220,8 +220,9 @@ func (x *exports) findExport(match func(ganesha.Export) bool) (ganesha.Export, b
 	return x.existing[i], true
 }
 
-// planExport creates or updates one export. mgrChecksPath is true if the mgr refuses a missing directory.
-func (s *state) planExport(field string, desired ganesha.Export, mgrChecksPath bool) kit.Plan {
+// planExport creates or updates the export with an index in spec.exports. mgrChecksPath is true if the mgr refuses a missing directory.
+func (s *state) planExport(index int, desired ganesha.Export, mgrChecksPath bool) kit.Plan {
+	field := ExportField(index)
 	current, exists := s.findExport(func(e ganesha.Export) bool { return e.ID == desired.ID })
 	other, overlaps := s.findExport(desired.Overlaps)
 	if !exists && overlaps {
@@ -259,7 +260,7 @@ func (s *state) planExport(field string, desired ganesha.Export, mgrChecksPath b
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoFilesystem, Message: message, For: 2 * time.Second}}
 	}
 
-	remedy := advice.Do("set the path of export %s to a directory that exists", desired.Pseudo).
+	remedy := advice.Do("set spec.exports[%d].path to a directory that exists", index).
 		Then("that of a PVC is in the attribute subvolumePath of its PersistentVolume")
 	apply := child.Refusable{Change: desired.Apply(), Remedy: remedy}
 	firstAttempt := s.owned[desired.Pseudo] == 0

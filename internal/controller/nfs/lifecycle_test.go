@@ -259,7 +259,8 @@ func TestDeletionIsBlocked(t *testing.T) {
 		childtest.Create(csi("elsewhere")),
 		childtest.Create(plain),
 		childtest.Delete(n),
-		childtest.Expect(n, "DeletionIsBlocked", kit.ReasonHasDependents, "PersistentVolume csi-rook-ceph, PersistentVolume plain; export /theirs"),
+		childtest.Expect(n, "DeletionIsBlocked", kit.ReasonHasDependents, "PersistentVolume csi-rook-ceph, PersistentVolume plain",
+			"export /theirs", "kubectl castellan -n rook-ceph ceph nfs export rm my /theirs"),
 
 		childtest.Delete(&appsv1.Deployment{ObjectMeta: named(serverA)}),
 		childtest.Runs(serverA),

@@ -1,12 +1,14 @@
 package replication
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -30,6 +32,7 @@ func TestWarning(t *testing.T) {
 	warned.Status.Conditions = []metav1.Condition{
 		{Type: names.ConditionSpecHasWarnings, Status: "True", Reason: ReasonPoolNotFound, Message: "as it was", ObservedGeneration: 2},
 	}
+	warned.Status.Problems = []cephv1.Problem{{Type: names.ConditionSpecHasWarnings, Reason: ReasonPoolNotFound, Severity: cephv1.Warning, Message: "as it was"}}
 	editedSinceWarning := warned.DeepCopy()
 	editedSinceWarning.Generation = 3
 	const gone = "pool 'gone' does not exist in the local cluster; if it was renamed, its volumes are looked up under their local pool id in the destination"
@@ -60,7 +63,7 @@ func TestWarning(t *testing.T) {
 		"a shared ID and a missing pool": {
 			replication: mapping("a", "1", "gone", "1"),
 			state:       State{HasClusterAccess: true, Pools: sets.New("a")},
-			want:        kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone + "; pools 'a' and 'gone' both map to remote pool 1"},
+			want:        kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone + "; also: pools 'a' and 'gone' both map to remote pool 1"},
 		},
 		"no pools at all": {
 			replication: mapping("gone", "1"),
@@ -88,7 +91,13 @@ func TestWarning(t *testing.T) {
 		},
 	} {
 		tt.want.Type = names.ConditionSpecHasWarnings
-		if d := cmp.Diff(tt.want, warning(tt.replication, tt.state)); d != "" {
+		got := warning(tt.replication, tt.state)
+		if slices.ContainsFunc(got.Problems, func(p cephv1.Problem) bool { return p.Severity != cephv1.Warning }) {
+			t.Errorf("%s: the problems are %#v, want only warnings", name, got.Problems)
+		}
+
+		got.Problems = nil // the message is derived from them
+		if d := cmp.Diff(tt.want, got); d != "" {
 			t.Errorf("%s (-want +got):\n%s", name, d)
 		}
 	}

@@ -839,7 +839,7 @@ func TestRestoredClaim(t *testing.T) {
 		remove(obc),
 		gone(obc),
 		create(obc),
-		expect(obc, "Ready", child.ReasonConflict, "spec.claimRef.uid"),
+		expect(obc, "Ready", child.ReasonConflict, `kubectl patch objectbucket obc-team-app --type=merge -p '{"spec":{"claimRef":{"uid":null}}}'`),
 		gone(keysOf(obc)),
 		change(recordOf(obc), `spec: {claimRef: {uid: null}}`),
 		bound(obc),

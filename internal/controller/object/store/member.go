@@ -118,7 +118,7 @@ func observeMembership(ctx context.Context, observed *state, cluster access.Clus
 	case steppingDown(observed.zone, *observed.realm):
 		observed.stepDownWait = &kit.Wait{Reason: ReasonSteppingDown, For: stepDownInterval,
 			Message: "the gateways are stopped until zone " + observed.site.Zone + " has the period of its successor as the master",
-			Remedy: advice.Do("if the failover was interrupted, run its command again").Guide(multisiteGuide + "#fail-over").
+			Remedy: advice.Do("if the plugin's failover was interrupted, run it again").Guide(multisiteGuide + "#fail-over").
 				Then("only if no other zone has been promoted, you can cancel it by removing the annotation " + names.StepDownAnnotation + " from the CephObjectZone")}
 	}
 	return nil

@@ -48,6 +48,6 @@ func TestRemovedZoneAdvisesNoDeletionInAllZones(t *testing.T) {
 			}
 			return nil
 		}),
-		shows(stored(store), "only after you set spec.reclaimPolicy to Retain", "!copy out"),
+		shows(stored(store), "first set spec.reclaimPolicy to Retain", "or the other site loses their data too", "!copy out"),
 	)
 }

@@ -46,7 +46,7 @@ func TestDependentsBlockDeletion(t *testing.T) {
 		changeCeph(rgw.Site{Realm: store.Name, Group: store.Name, Zone: "west"}.Command("zone create")),
 		write(ceph.Object{Pool: "my-store.rgw.meta", Namespace: "root", Name: "photos"}),
 		childtest.Delete(store),
-		childtest.Expect(store, blocked, kit.ReasonHasDependents, "CephObjectStoreUser team/u; ObjectBucketClaim team/c", "bucket photos; zone west"),
+		childtest.Expect(store, blocked, kit.ReasonHasDependents, "CephObjectStoreUser team/u", "ObjectBucketClaim team/c", "bucket photos", "zone west"),
 		childtest.Delete(user),
 		childtest.Expect(store, blocked, kit.ReasonHasDependents, "ObjectBucketClaim team/c", "CephObjectZone"),
 		childtest.Delete(claim),

@@ -178,7 +178,7 @@ func readAccount(ctx context.Context, store *objectstore.Store, obj *cephv1.Ceph
 		return nil, kit.Waiting(kit.Wait{Reason: reasonAccountsDenied, Severity: cephv1.Blocked, For: time.Minute,
 			Message: fmt.Sprintf("the gateway of store %s does not let %s read accounts", obj.Spec.Store, objectstore.AdminUser),
 			Remedy: advice.Do("give that user the capability accounts=*").
-				Then("on Ceph 19, upgrade to Ceph 20, or make it a system user in the store's realm")})
+				Then("on Ceph 19, upgrade to Ceph 20, or give it the flag --system in the store's realm")})
 	case objectstore.HasCode(err, "NoSuchKey"):
 		return nil, nil
 	}
