@@ -60,7 +60,7 @@ func (s spares) message() string {
 // agree consents to the use of the listed disks, with the command that the status offers.
 func (s spares) agree() {
 	s.T.Helper()
-	pattern := regexp.MustCompile("`kubectl -n rook-ceph annotate --overwrite cephcluster rook-ceph (\\S+)=(\\S+) " + names.FieldManagerFlag + "`")
+	pattern := regexp.MustCompile("agree: kubectl -n rook-ceph annotate --overwrite cephcluster rook-ceph (\\S+)=(\\S+) " + names.FieldManagerFlag)
 	command := pattern.FindStringSubmatch(s.message())
 	if command == nil {
 		s.T.Fatalf("message = %q, want a command", s.message())
