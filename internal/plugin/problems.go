@@ -1,7 +1,6 @@
 package plugin
 
 import (
-	"slices"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -13,19 +12,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
-// ProblemsOf returns the problems that one condition or component of an object reports, the main problem first.
-func ProblemsOf(obj client.Object, problemType string) []cephv1.Problem {
-	return slices.DeleteFunc(kube.Problems(obj), func(p cephv1.Problem) bool { return p.Type != problemType })
-}
-
-// DescribeProblems returns the result of ProblemsOf in one line, or "".
+// DescribeProblems returns the result of kube.ProblemsOf in one line, or "".
 func DescribeProblems(obj client.Object, problemType string) string {
-	return kit.Describe(ProblemsOf(obj, problemType)...)
+	return kit.Describe(kube.ProblemsOf(obj, problemType)...)
 }
 
-// ConditionProblems is like ProblemsOf. For a condition that only informs, it returns a problem with the condition's message.
+// ConditionProblems is like kube.ProblemsOf. For a condition that only informs, it returns a problem with the condition's message.
 func ConditionProblems(obj client.Object, condition cephv1.Condition) []cephv1.Problem {
-	if problems := ProblemsOf(obj, string(condition.Type)); len(problems) > 0 {
+	if problems := kube.ProblemsOf(obj, string(condition.Type)); len(problems) > 0 {
 		return problems
 	}
 	return []cephv1.Problem{{Type: string(condition.Type), Reason: string(condition.Reason), Message: condition.Message}}

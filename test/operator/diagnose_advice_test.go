@@ -162,7 +162,7 @@ func TestUsedDiskIsNamedWhenOSDsAreLacking(t *testing.T) {
 	}
 
 	const named = "warning|disk /dev/sde of node n2, serial E: is not used: it holds a ext4 signature => " +
-		"to keep the disk's data*only if nothing on it is needed*`wipefs --all /dev/disk/by-id/e` on node n2*castellan.ceph.io/rescan=*"
+		"to keep the disk's data*only if nothing on it is needed*on node n2: wipefs --all /dev/disk/by-id/e;*castellan.ceph.io/rescan=*"
 
 	w.why("cluster", "ok")
 	w.why("node/n1", "ok")
@@ -215,7 +215,7 @@ func TestBlockedDeletionFirstOffersTheWayBack(t *testing.T) {
 	w.must(w.client.Delete(t.Context(), w.cluster()))
 	w.settle()
 
-	const undo = " => if the deletion was a mistake, undo it with kubectl castellan -n rook-ceph restore-deleted"
+	const undo = " => if the deletion was a mistake, undo it: kubectl castellan -n rook-ceph restore-deleted"
 	w.why("cephblockpool/vms", "problem|CephBlockPool rook-ceph/vms: *deletion waits for*"+undo+"; otherwise *delete them")
 	w.statusMatches("restore-deleted otherwise delete them")
 }
@@ -225,7 +225,7 @@ func TestSpecWithoutEffectIsNotOK(t *testing.T) {
 	w := newWorld(t)
 	w.must(w.client.Patch(t.Context(), w.cluster(), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"placement":{"osds":{}}}}`))))
 	w.settle()
-	w.why("cluster", "warning|CephCluster rook-ceph/rook-ceph: SettingsIgnored: *osds* => correct these fields*")
+	w.why("cluster", "warning|CephCluster rook-ceph/rook-ceph: NoEffect: *osds* => correct or remove the field")
 }
 
 func TestMgrThatCephDoesNotKnowIsNotOK(t *testing.T) {
@@ -254,7 +254,7 @@ func TestAllDevicesOfAHealthyNodeGiveNoWarning(t *testing.T) {
 	part.Type = device.Partition
 	part.FSType = "ntfs"
 	w.rescan()
-	w.why("node/n1", "warning|disk /dev/sde of node n1* => to keep the disk's data*`wipefs --all "+used.Links[0]+"` on node n1*")
+	w.why("node/n1", "warning|disk /dev/sde of node n1* => to keep the disk's data*on node n1: wipefs --all "+used.Links[0]+";*")
 }
 
 func TestSpareDiskIsNamedWhereItIsTheCure(t *testing.T) {
@@ -271,7 +271,7 @@ func TestNewDiskIsNamedForItsDeadOSD(t *testing.T) {
 	id := w.sim.Pull("n1", "sdb").OSD.ID
 	disk := w.sim.AddDisk("n1", "sdf")
 	w.rescan()
-	w.why(fmt.Sprint("osd.", id), fmt.Sprintf("problem|CephCluster *: AwaitingRequest: *%s* => *osd replace %d --with %s`*", disk.Serial, id, disk.Links[0]))
+	w.why(fmt.Sprint("osd.", id), fmt.Sprintf("problem|CephCluster *: AwaitingRequest: *%s* => *osd replace %d --with %s;*", disk.Serial, id, disk.Links[0]))
 }
 
 // rescan asks the operator to scan the nodes' disks again, and lets it finish.

@@ -50,11 +50,12 @@ func TestWhyNamesTheCauseOfCommonMistakes(t *testing.T) {
 		}
 	}
 
-	// If a component such as nodeDaemons degrades the cluster, why gives that component's hint as the remedy.
+	// If a component such as nodeDaemons degrades the cluster, why gives that component's remedy.
 	const ready = `{"type":"Ready","status":"True","reason":"Degraded","observedGeneration":1}`
 	const noCRD = "spec.monitoring.enabled is set, but the ServiceMonitor CRD is not installed"
 	w.patchStatus("ceph.rook.io/v1", "CephCluster", "rook-ceph", `{"components":{"nodeDaemons":{"state":"Blocked","reason":"NoServiceMonitors",`+
-		`"message":"`+noCRD+`","hint":"install the Prometheus operator"}},"conditions":[`+ready+`,`+
+		`"message":"`+noCRD+`"}},"problems":[{"type":"nodeDaemons","severity":"Blocked","reason":"NoServiceMonitors","message":"`+noCRD+`",`+
+		`"remedy":[{"text":"install the Prometheus operator"}]}],"conditions":[`+ready+`,`+
 		`{"type":"Degraded","status":"True","reason":"NoServiceMonitors","message":"`+noCRD+` (see status.components.nodeDaemons)"}]}`)
 	w.why("cluster", "warning|monitoring: NoServiceMonitors* => install the Prometheus operator")
 
@@ -82,7 +83,7 @@ func TestWhyNamesTheCauseOfCommonMistakes(t *testing.T) {
 	const denied = `violates PodSecurity \"baseline:latest\": hostPath volumes (volumes \"rook-ceph-log\")`
 	w.patchStatus("apps/v1", "Deployment", "rook-ceph-mon-b", `{"replicas":0,"updatedReplicas":0,"readyReplicas":0,`+
 		`"conditions":[{"type":"ReplicaFailure","status":"True","message":"pods \"rook-ceph-mon-b-1\" is forbidden: `+denied+`"}]}`)
-	w.patchStatus("ceph.rook.io/v1", "CephCluster", "rook-ceph", `{"components":{"nodeDaemons":{"state":"Ready"}},"conditions":[`+ready+`,`+
+	w.patchStatus("ceph.rook.io/v1", "CephCluster", "rook-ceph", `{"components":{"nodeDaemons":{"state":"Ready"}},"problems":null,"conditions":[`+ready+`,`+
 		`{"type":"Degraded","status":"True","reason":"PodNotRunning","message":"the pod of Deployment rook-ceph-mon-b was denied"}]}`)
 	w.why("cluster", "problem|Deployment rook-ceph/rook-ceph-mon-b: *PodSecurity* => *enforce=privileged"+portInUse)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -115,7 +116,7 @@ func TestDiskThatFailsSMARTIsNamed(t *testing.T) {
 	problem := fmt.Sprintf("SMART failed; node %s, serial %s, slot %s", node, disk.Serial, disk.Slot)
 	w.expectOSDList(`\n0 .* SMART passed, 3% worn\n1 .* FAILING: SMART failed\n2 .* no SMART data\n3 .* no SMART data\n(?s:.*)\nFailing disk of osd.1: ` + problem + `\n$`)
 	for _, subject := range []string{"cluster", "osd.1", "node/" + node} {
-		w.why(subject, "warning|disk of osd.1: "+problem+" => kubectl castellan -n rook-ceph osd replace 1")
+		w.why(subject, "warning|disk of osd.1: "+problem+" => replace it: kubectl castellan -n rook-ceph osd replace 1")
 	}
 
 	w.statusMatches("1 warning.\n\nCause: disk of osd.1")
@@ -219,4 +220,46 @@ func TestSMARTReadsStopWhenOneHangs(t *testing.T) {
 	if reads := w.pollDisks(10); reads != 6 {
 		t.Errorf("%d reads of samples in the next period, want one for each of the 6 disks", reads)
 	}
+}
+
+// Both OSDs of n3 are purged by hand, and their disks stay in the node. The pool then lacks a host, and those disks are the cure.
+func TestDiskOfAPurgedOSDIsNamedBeforeNewHardware(t *testing.T) {
+	w := newWorld(t)
+	node, disk := w.diskOf(5)
+	for _, id := range []int{4, 5} {
+		w.must(w.client.Delete(t.Context(), &appsv1.Deployment{Namespace: ns, Name: fmt.Sprint("rook-ceph-osd-", id)}))
+		w.ceph.StopOSD(id)
+		w.react()
+		w.must(osd.PurgeUnchecked(id).Do(t.Context(), w.ceph))
+	}
+	w.settle()
+
+	for _, subject := range []string{"cluster", "node/" + node} {
+		answer := w.answerAbout(subject)
+		w.contains(answer, "it still holds osd.5, which was purged", "wipefs --all "+disk.Links[0])
+		if strings.Contains(answer, "add another host") {
+			t.Errorf("why %s asks for new hardware:\n%s", subject, answer)
+		}
+	}
+}
+
+// The kubelet cannot map the volume of osd.2. Another node would not help, as it might for an application.
+func TestOSDWithoutItsVolumeIsToBeReplaced(t *testing.T) {
+	w := newWorld(t)
+	w.sim.Break("osd.2", true)
+	w.react()
+
+	var pods corev1.PodList
+	w.must(w.client.List(t.Context(), &pods, client.MatchingLabels{names.OSDIDLabel: "2"}))
+	pod := &pods.Items[0]
+	pod.Labels[names.PVCLabel] = "set-data-0"
+	w.must(w.client.Update(t.Context(), pod))
+	pod.Status = corev1.PodStatus{Phase: corev1.PodPending}
+	w.must(w.client.Status().Update(t.Context(), pod))
+	w.must(w.client.Create(t.Context(), &corev1.Event{
+		Namespace: ns, Name: "e", InvolvedObject: corev1.ObjectReference{UID: pod.UID},
+		Type: corev1.EventTypeWarning, Reason: "FailedMapVolume", Message: "MapVolume.MapBlockVolume failed: the device does not exist",
+	}))
+
+	w.why("osd.2", "problem|osd.2 on node *the device does not exist => if its volume is gone for good, *kubectl castellan -n rook-ceph osd replace 2")
 }

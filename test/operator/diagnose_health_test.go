@@ -190,6 +190,9 @@ func TestWorkInProgressIsAWarningUnlessTheClusterIsDegraded(t *testing.T) {
 	w.why("osd.0", "ok")
 	w.why("osd.1", "warning|*: RollingOut: osd.1: restarting*")
 
-	w.editStatus(func(s *cephv1.ClusterStatus) { setCondition(s, "Degraded", "True") })
+	w.editStatus(func(s *cephv1.ClusterStatus) {
+		setCondition(s, "Degraded", "True")
+		s.Problems = []cephv1.Problem{{Type: "Degraded", Reason: "PodNotRunning", Severity: cephv1.Blocked, Message: "a Job has failed"}}
+	})
 	w.health(why.Problem)
 }

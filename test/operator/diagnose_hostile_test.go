@@ -13,7 +13,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
-	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // hostileTexts try to end up in a remedy: as a value, as a remedy of their own, and before or after one of ours.
@@ -133,7 +132,7 @@ func TestNodeReportWritesNoRemedy(t *testing.T) {
 				t.Errorf("%s has the node's text in its remedy: %s", r.Type, r.Hint())
 			}
 		}
-		if len(plugin.ProblemsOf(w.cluster(), names.ConditionDiskSwapped)) == 0 {
+		if len(kube.ProblemsOf(w.cluster(), names.ConditionDiskSwapped)) == 0 {
 			t.Error("want the operator to have read the forged report")
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
 // answerWith replaces the output of Ceph's commands and tools, by a command's prefix or the beginning of a tool's arguments.
@@ -147,4 +148,30 @@ func TestWhyChecksTheQuotasOfABucket(t *testing.T) {
 		})
 		w.why("obc/"+c.claim, c.want)
 	}
+}
+
+// The image of shop/data has two objects of 4 MiB, which the application writes one after the other.
+func TestFullBlockVolumeIsNamed(t *testing.T) {
+	w := newWorld(t)
+	w.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}`)
+	id := w.ceph.PutImage(cephtest.Image{Pool: "vms", Name: "csi-vol-1", Size: 8 << 20})
+	write := func(object int) {
+		w.must(w.ceph.WriteObject(t.Context(), ceph.Object{Pool: "vms", Name: fmt.Sprintf("rbd_data.%s.%016x", id, object)}, []byte("data")))
+	}
+
+	s := &scene{world: w, objects: map[string][]byte{}}
+	for name, manifest := range soundObjects {
+		s.change(name + " " + manifest)
+	}
+	s.change("pv {spec: {csi: {volumeAttributes: {imageName: csi-vol-1}}}}")
+
+	s.play(func() {
+		write(0)
+		w.why("pvc/data", "ok")
+
+		write(1)
+		for _, subject := range []string{"pvc/data", "pod/web-1-a"} {
+			w.why(subject, `warning|size of PVC shop/data: is probably full: 8 MiB of 8 MiB* => if df *kubectl -n shop patch pvc data *"16Mi"*trim*`)
+		}
+	})
 }

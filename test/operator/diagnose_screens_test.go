@@ -253,7 +253,7 @@ func TestWarningDoesNotHideThatAPoolIsBeingDeleted(t *testing.T) {
 	w.settle()
 
 	const deletion = "warning|CephBlockPool rook-ceph/vms: *is being deleted: deletion waits for PVC shop/db, PVC shop/uploads* => " +
-		"*restore-deleted; otherwise copy out their data*"
+		"*restore-deleted; otherwise first copy out their data*"
 	for _, subject := range []string{"cluster", "pool/vms", "pvc/db"} {
 		w.why(subject, deletion)
 	}
@@ -300,7 +300,7 @@ func TestNewClusterIsNotReadyYet(t *testing.T) {
 		s.Components[names.ComponentProvisioning] = cephv1.ComponentStatus{State: cephv1.ComponentWaiting, Reason: "Preparing", Message: "preparing n1"}
 	})
 
-	w.statusMatchesButNot("^CephCluster rook-ceph/rook-ceph is not ready yet.\n\nCause: new OSDs: .*preparing n1", "problem")
+	w.statusMatchesButNot("^CephCluster rook-ceph/rook-ceph is not ready yet.\n\nNow: +new OSDs: .*preparing n1", "problem")
 }
 
 // A cause whose message says how long it has lasted keeps its effects, although time passes during the diagnosis.

@@ -77,7 +77,7 @@ func TestWhyNamesAnExpiringCertificate(t *testing.T) {
 {apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: buckets}, provisioner: rook-ceph.ceph.rook.io/bucket,
   parameters: {objectStoreName: s3, objectStoreNamespace: rook-ceph}}`)
 	const claim = `{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim, metadata: {name: b, namespace: shop}, spec: {storageClassName: buckets}}`
-	const cause = "|certificate of CephObjectStore rook-ceph/s3: spec.gateway.sslCertificateRef: the certificate in Secret rook-ceph/s3-tls "
+	const cause = "|CephObjectStore rook-ceph/s3: CertificateExpiring: spec.gateway.sslCertificateRef: the certificate in Secret rook-ceph/s3-tls "
 	const remedy = " on 20* => apply a renewed certificate to Secret rook-ceph/s3-tls"
 
 	for _, step := range []struct {

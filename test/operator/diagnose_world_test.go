@@ -77,6 +77,13 @@ func newWorld(t *testing.T) *world { return worldOf(t, "20.2.5") }
 
 // worldOf returns a settled world that runs the given Ceph version.
 func worldOf(t *testing.T, version string) *world {
+	w := unsettledWorld(t, version)
+	w.settle()
+	return w
+}
+
+// unsettledWorld is like worldOf, but the operator has not run yet.
+func unsettledWorld(t *testing.T, version string) *world {
 	store, err := kittest.NewStore(operator.Scheme(t))
 	w := &world{T: t, store: store, ceph: cephtest.New(t, cephtest.StrictReads(), cephtest.Release(version))}
 	w.must(err)
@@ -123,7 +130,6 @@ apiVersion: ceph.rook.io/v1
 kind: CephBlockPool
 metadata: {name: vms, namespace: rook-ceph}
 spec: {replicated: {size: 3}}`)
-	w.settle()
 	return w
 }
 

@@ -68,11 +68,11 @@ func TestAdviceIsForAConsumer(t *testing.T) {
 		"nothing is wrong": {subject: "cluster", want: []string{"No problem found"}},
 		"a rejected key": {
 			fault:   func(_ *world, f *externalFixture) { f.play(setSecret("ceph-secret", f.Ceph.Key(identity.AdminUser))) },
-			subject: "cluster", want: []string{"reject the key of client.healthchecker", "castellan external export"},
+			subject: "cluster", want: []string{"reject the key of client.healthchecker", "external-cluster.md#export"},
 		},
 		"a deleted import": {
 			fault:   func(_ *world, f *externalFixture) { f.play(childtest.Delete(monSecret())) },
-			subject: "cluster", want: []string{"Secret rook-ceph-mon does not exist", "castellan external export"},
+			subject: "cluster", want: []string{"Secret rook-ceph-mon does not exist", "external-cluster.md#export"},
 		},
 		"mons that do not answer": {
 			fault:   func(_ *world, f *externalFixture) { f.play(f.cutOff()) },

@@ -174,7 +174,7 @@ func (s *DaemonObserved) findSplitNodes(locator locator) []splitNode {
 func mismatchCondition(observed DaemonObserved) kit.Condition {
 	var problems []cephv1.Problem
 	for _, node := range observed.SplitNodes {
-		problem := cephv1.Problem{Reason: "RedundancyLowerThanReported", Message: node.String()}
+		problem := cephv1.Problem{Reason: "RedundancyLowerThanReported", Subject: "node/" + node.host, Message: node.String()}
 
 		// The operator carries out a held move by itself once there is room, so the remedy is then to make room.
 		if observed.MovesHeld == "" {

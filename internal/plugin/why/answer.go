@@ -23,30 +23,35 @@ type Answer struct {
 
 // answer finds the root causes in a chain, and derives the verdict from them.
 func answer(f *Finding) Answer {
-	problems := f.rootProblems()
-	warnings := f.rootProblemsAndWarnings()
 	a := Answer{Chain: f.withInheritedStates(), Notes: f.notes()}
+	problems := f.rankedCauses(f.withoutSymptoms(f.rootProblems()))
+	problems = slices.DeleteFunc(problems, func(cause Finding) bool { return cause.InProgress })
+
+	// The search for root causes ignores the warnings below a problem. But a problem that was turned into a warning is a
+	// fault of its own, so it is listed wherever it is in the chain.
+	roots := f.rootProblemsAndWarnings()
+	f.walk(func(d *Finding) {
+		if d.wasProblem {
+			roots = append(roots, d.rootProblemsAndWarnings()...)
+		}
+	})
+	warnings := f.rankedCauses(slices.DeleteFunc(f.withoutSymptoms(roots), func(w Finding) bool { return slices.ContainsFunc(problems, w.sameCause) }))
 
 	if len(problems) > 0 {
 		a.State = Problem
-		a.RootCauses = f.rankedCauses(problems)
-
-		// The search for root causes ignores the warnings below a problem. But a problem that was turned into a warning is a
-		// fault of its own, so it is listed wherever it is in the chain.
-		f.walk(func(d *Finding) {
-			if d.wasProblem {
-				warnings = append(warnings, d.rootProblemsAndWarnings()...)
-			}
-		})
-		a.OtherWarnings = f.rankedCauses(slices.DeleteFunc(warnings, func(w Finding) bool { return slices.ContainsFunc(problems, w.sameCause) }))
+		a.RootCauses = problems
+		a.OtherWarnings = slices.DeleteFunc(warnings, func(cause Finding) bool { return cause.InProgress }) // a problem often holds the work up
 		return a
 	}
 
 	// The empty slice makes the JSON output a list instead of null.
-	a.RootCauses = append([]Finding{}, f.rankedCauses(warnings)...)
+	a.RootCauses = append([]Finding{}, warnings...)
 
-	// What could not be checked may hide a problem, so Unknown comes before Warning and OK.
+	// A script that waits for a new cluster must not take it for usable. What could not be checked may hide a problem, so
+	// Unknown comes before Warning and OK.
 	switch {
+	case f.settingUp:
+		a.State = Problem
 	case !f.fullyChecked():
 		a.State = Unknown
 	case len(a.RootCauses) > 0:
@@ -55,6 +60,16 @@ func answer(f *Finding) Answer {
 		a.State = OK
 	}
 	return a
+}
+
+// withoutSymptoms removes the root causes that an outage in the chain explains.
+func (f *Finding) withoutSymptoms(roots []Finding) []Finding {
+	symptoms := newFinding("")
+	f.walk(func(d *Finding) { symptoms.needs(d.symptoms...) })
+
+	return slices.DeleteFunc(roots, func(root Finding) bool {
+		return !root.outage && symptoms.contains(func(d *Finding) bool { return cmp.Or(d.title, d.Subject) == root.Subject })
+	})
 }
 
 // notes returns the notes of a chain, each once.
@@ -92,8 +107,8 @@ func (f *Finding) rankedCauses(roots []Finding) (causes []Finding) {
 			continue
 		}
 
-		affected := f.affectedBy(root, roots, nil)
-		root.Affects = describeEffects(affected)
+		affected := slices.Concat(root.symptoms, f.affectedBy(root, roots, nil))
+		root.Affects = describeEffects(affected, root.daemon)
 		if others := f.otherSubjectsOf(root); len(others) > 0 {
 			root.Affects = slices.Insert(root.Affects, 0, kit.Few(others)+": likewise")
 		}
@@ -102,6 +117,11 @@ func (f *Finding) rankedCauses(roots []Finding) (causes []Finding) {
 		}
 
 		rank := urgencyOf(&root, affected)
+		root.InProgress = rank == needsOnlyTime
+		if root.InProgress {
+			root.State = Warning
+			root.replaceRemedy(nil)
+		}
 		byUrgency[rank] = append(byUrgency[rank], root)
 	}
 
@@ -123,6 +143,7 @@ const (
 	deletesData
 	breaksSomething
 	onlyWarns
+	needsOnlyTime
 	// urgencies is the number of ranks.
 	urgencies
 )
@@ -131,9 +152,16 @@ func urgencyOf(cause *Finding, affected []*Finding) urgency {
 	// A health check is a problem only if data is unavailable or damaged.
 	stops := func(f *Finding) bool { return f.healthCheck && f.State == Problem }
 
+	isAwaited := slices.ContainsFunc(affected, func(f *Finding) bool { return f.startsDaemons })
+	isReported := slices.ContainsFunc(affected, func(f *Finding) bool { return f.needsPerson })
+	isStarting := cause.transient && isAwaited && !isReported
+
+	// The order matters: work in progress that blocks I/O is as urgent as any other cause of that.
 	switch {
-	case stops(cause), slices.ContainsFunc(affected, stops):
+	case cause.outage, stops(cause), slices.ContainsFunc(affected, stops):
 		return stopsStorage
+	case cause.InProgress, isStarting:
+		return needsOnlyTime
 	case cause.deletionBlocked:
 		return deletesData
 	case cause.isProblem():
@@ -198,8 +226,9 @@ type effect struct {
 	tip advice.Remedy
 }
 
-// describeEffects returns a line for each way in which subjects are affected, such as "osd.4, osd.5: down".
-func describeEffects(affected []*Finding) (lines []string) {
+// describeEffects returns a line for each way in which subjects are affected, such as "osd.4, osd.5: down". It leaves out
+// the daemon that the cause itself is about, which may be "".
+func describeEffects(affected []*Finding, daemon string) (lines []string) {
 	// The health checks come first, because they say what happens to the data.
 	checks := slices.DeleteFunc(slices.Clone(affected), func(f *Finding) bool { return !f.healthCheck })
 
@@ -211,7 +240,7 @@ func describeEffects(affected []*Finding) (lines []string) {
 		})
 		subject := cmp.Or(f.effect.subject, f.Subject)
 		message := cmp.Or(f.effect.message, f.Message)
-		if f.effect.hidden || isCovered || slices.Contains(subjects[message], subject) {
+		if f.State == OK || f.effect.hidden || isCovered || f.Subject == daemon || slices.Contains(subjects[message], subject) {
 			continue
 		}
 

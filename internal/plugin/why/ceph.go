@@ -14,10 +14,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
@@ -58,6 +60,8 @@ type cephState struct {
 	// pgs returns at least the PGs that are not clean, or laggy.
 	pgs   func() ([]pg.PG, error)
 	fsmap func() (fs.Map, error)
+	// images returns the sizes and the use of all RBD images.
+	images func() ([]images.Usage, error)
 }
 
 // ceph returns what the Ceph cluster of a namespace says about itself. It asks once per inquiry, through the operator.
@@ -96,34 +100,8 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	operator.AwaitOSDMap(q.ctx, namespace)
 	state.status, err = status.New(commander).Status(q.ctx)
 	state.noQuorum = ceph.Unreachable(err)
-	if state.noQuorum && q.isExternal(namespace) {
-		state.failure = unreachableProvider(q.cephCluster(namespace), err)
-		return state
-	}
 	if state.noQuorum {
-		state.failure = f.is(Problem, "the mons do not answer the operator").
-			suggest(advice.Do("open " + health.MonPorts + " between the mons' nodes and from the operator's pod to them, in firewalls and NetworkPolicies")).
-			needs(q.downDaemons(namespace, "mon")...)
-
-		// The usual remedies for a mon or a node that is gone, such as its removal, need a quorum.
-		if len(q.outage(namespace, "mon").ids) > 1 {
-			f.effect.tip = advice.Do("if most mons are gone for good, first restore the quorum").Guide("operations/mons.md")
-		}
-
-		// A cause that the operator has identified replaces the list of mons that are down: a repair, changed addresses or a
-		// rejected key. If there is no cause and no mon is down, the message gets the best detail that is known.
-		if known := cmp.Or(q.monRepair(namespace), q.movedMons(namespace)); known != nil { // the pods of moved mons may still look ready
-			f.DependsOn = []*Finding{known}
-			f.effect.tip = nil
-		} else if cl := q.cephCluster(namespace); cl != nil && adminKeyRejected(cl) {
-			f.is(Problem, "the mons reject the operator's key, as after restoring an old backup")
-			f.replaceRemedy(advice.Do("recover the keys").Plugin(namespace, "mons recover-keys"))
-			f.DependsOn = nil
-		} else if cl != nil && len(f.DependsOn) == 0 && cl.Status.Phase != cephv1.ConditionReady && cl.Status.Phase != cephv1.ConditionConnected {
-			f.Message += ": " + cl.Status.Message
-		} else if len(f.DependsOn) == 0 {
-			f.Message += ": " + err.Error()
-		}
+		state.failure = q.lostQuorum(namespace, err)
 		return state
 	}
 
@@ -143,10 +121,28 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	return state
 }
 
-// adminKeyRejected reports whether the mons reject the operator's admin key.
-func adminKeyRejected(cl *cephv1.CephCluster) bool {
-	r := findReport(cl, names.ConditionReady)
-	return r != nil && r.Reason == "AdminKeyRejected"
+// lostQuorum explains why the mons do not answer the operator, which has failed with err.
+func (q *inquiry) lostQuorum(namespace string, err error) *Finding {
+	if q.isExternal(namespace) {
+		return q.unreachableProvider(namespace, err)
+	}
+	f := newFinding("Ceph").is(Problem, "the mons do not answer the operator")
+
+	// The operator's cause replaces the mons that are down, whose pods only show its effects or may even look ready.
+	concernsQuorum := func(r cephv1.Problem) bool { return r.Type == names.ComponentMon || r.Reason == access.ReasonLockedOut }
+	if known := q.reported(namespace, hasCause, concernsQuorum); len(known) > 0 {
+		return f.needs(known...)
+	}
+
+	// The usual remedies for a mon or a node that is gone, such as its removal, need a quorum.
+	if len(q.outage(namespace, "mon").ids) > 1 {
+		f.effect.tip = advice.Do("if most mons are gone for good, first restore the quorum").Guide("operations/mons.md")
+	}
+	if down := q.downDaemons(namespace, "mon"); len(down) > 0 {
+		return f.needs(down...)
+	}
+	return f.is(Problem, "%s: %v", f.Message, err).
+		suggest(advice.Do("open " + health.MonPorts + " between the mons' nodes and from the operator's pod to them, in firewalls and NetworkPolicies"))
 }
 
 // read fills in the health checks, the OSD map and the CRUSH map. s.status must be set.
@@ -185,6 +181,11 @@ func (s *cephState) read(ctx context.Context, commander ceph.Commander, operator
 
 	// Only some subjects need these, so they are read on first use.
 	s.fsmap = sync.OnceValues(func() (fs.Map, error) { return fs.New(commander).Dump(ctx) })
+	s.images = sync.OnceValues(func() ([]images.Usage, error) {
+		ctx, cancel := context.WithTimeout(ctx, remote.QuorumTimeout) // the reads hang while a PG serves no I/O
+		defer cancel()
+		return operator.Images(ctx, namespace)
+	})
 	s.pgs = sync.OnceValues(func() ([]pg.PG, error) {
 		// The list of all PGs is large, but only it has those that are clean and yet serve no reads.
 		if laggy, _ := s.status.PGMap.Except(func(state string) bool { return !pg.HasState(state, "laggy") }); laggy != "" {
@@ -327,12 +328,9 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 	if f.State == Problem {
 		return f
 	}
-	if cl := q.cephCluster(namespace); cl != nil {
-		for _, r := range reportsOf(cl) {
-			if r.Subject == f.Subject {
-				f.needs(reportFinding(cl, r))
-			}
-		}
+	f.needs(q.reported(namespace, about(f.Subject))...)
+	if pod := q.daemonPod(namespace, kind, id); kind == "osd" && pod != nil {
+		f.needs(asWarnings(q.reported(namespace, about("node/"+nodeOf(pod))))...)
 	}
 
 	// An earlier restart is not the cause of a present warning, and must not hide it.
@@ -343,11 +341,11 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 		return f
 	}
 
-	if kind == "osd" && q.mgrProblem(namespace) != nil {
-		f.needs(newFinding("health checks of OSDs").is(Unknown, "only a mgr knows them, and none answers"))
-	}
 	if kind == "osd" {
-		f.needs(inCeph.outdatedMap(), q.crushMismatchOfOSD(namespace, id))
+		f.needs(inCeph.outdatedMap())
+		if q.mgrProblem(namespace) != nil {
+			f.needs(newFinding("health checks of OSDs").is(Unknown, "only a mgr knows them, and none answers"))
+		}
 	}
 	return q.withChecks(f, namespace, inCeph.daemonSubject(kind, id))
 }
@@ -388,6 +386,13 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		}
 	}
 
+	// The operator's cause comes first. A log says only that a mon cannot bind its old address, or that an OSD's disk is missing.
+	state := q.downInCeph(namespace, kind, id)
+	isDown := state != "" || deployment.State == Problem
+	if known := q.reported(namespace, about(f.Subject), hasCause); isDown && len(known) > 0 {
+		return f.is(Problem, "%s", cmp.Or(state, "not running")).needs(known...)
+	}
+
 	pod := q.daemonPod(namespace, kind, id)
 	if pod != nil {
 		f.title = podTitle(pod)
@@ -402,7 +407,7 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 
 	// The order matters. Kubernetes comes first, because a daemon that does not run explains whatever Ceph says about it. The
 	// cases for each type of daemon come last, because they need an answer from Ceph.
-	switch state := q.downInCeph(namespace, kind, id); {
+	switch {
 	case deployment.absent && !inTree:
 		f.absent = true
 		return f.is(Problem, "does not exist in namespace %s", namespace)
@@ -411,20 +416,12 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 	case deployment.absent:
 		return f.is(Problem, "%s, and it has no Deployment", state).suggest(withoutDeployment(namespace, kind, id))
 
-	// The pod does not run. The operator may know more than its log, which says only that a mon cannot bind its old
-	// address, or that the disk of an OSD is missing.
-	case kind == "mon" && deployment.State == Problem && q.movedMons(namespace) != nil:
-		return f.is(Problem, "not running").needs(q.movedMons(namespace))
-	case kind == "osd" && deployment.State == Problem && q.swappedDisk(namespace, id, pod) != nil:
-		return f.is(Problem, "%s", cmp.Or(state, "not running")).needs(q.swappedDisk(namespace, id, pod))
-	case deployment.State == Problem && q.reportedCause(namespace, f.Subject) != nil:
-		return f.is(Problem, "%s", cmp.Or(state, "not running")).needs(q.reportedCause(namespace, f.Subject))
 	case deployment.State == Problem:
 		f.is(Problem, "%s", cmp.Or(state, "not running"))
 
 	// The pod runs, so the rest is about what Ceph says.
 	case state != "":
-		f.is(Problem, "%s, although its pod runs", state).suggest(q.unreachableRemedy(namespace, kind, pod))
+		q.markUnreachable(f.is(Problem, "%s, although its pod runs", state), namespace, kind, pod)
 	case inCeph.noQuorum:
 		f.needs(inCeph.failure)
 	case inCeph.failure != nil:
@@ -433,7 +430,7 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		if fsmap, err := inCeph.fsmap(); err != nil {
 			f.is(Unknown, "%v", err)
 		} else if !fsmap.Daemons()[id].Up() {
-			f.is(Problem, "runs, but does not report to the mons").suggest(q.unreachableRemedy(namespace, kind, pod))
+			q.markUnreachable(f.is(Problem, "runs, but does not report to the mons"), namespace, kind, pod)
 		} else {
 			f.is(OK, "reports to the mons")
 		}
@@ -441,11 +438,11 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		if mgrs, err := mgr.New(inCeph.commander).Dump(q.ctx); err != nil {
 			f.is(Unknown, "%v", err)
 		} else if !mgrs.Runs(id) {
-			f.is(Problem, "runs, but is neither active nor a standby").suggest(q.unreachableRemedy(namespace, kind, pod))
+			q.markUnreachable(f.is(Problem, "runs, but is neither active nor a standby"), namespace, kind, pod)
 		} else {
 			f.is(OK, "is active or a standby")
 		}
-		f.needs(q.unresponsiveMgr(namespace))
+		f.needs(q.reported(namespace, ofType(names.ConditionMgrUnresponsive))...)
 	case kind == "mon":
 		f.is(OK, "in quorum")
 	case inTree && node.Reweight == 0:
@@ -464,27 +461,30 @@ func withoutDeployment(namespace, kind, id string) advice.Remedy {
 	return advice.Do("attach its disk to a storage node").Then("if the disk is gone for good, remove the OSD").Plugin(namespace, "osd remove %s", id)
 }
 
-// unreachableRemedy returns the remedy for a daemon whose pod runs, although Ceph considers it down. pod may be nil.
-func (q *inquiry) unreachableRemedy(namespace, kind string, pod *corev1.Pod) advice.Remedy {
+// markUnreachable completes f for a daemon whose pod runs, although Ceph considers it down. pod may be nil.
+func (q *inquiry) markUnreachable(f *Finding, namespace, kind string, pod *corev1.Pod) {
 	if kind == "osd" && slices.Contains(q.ceph(namespace).osdMap.FlagsSet, "noup") {
-		return advice.Do("the flag noup keeps it down").Plugin(namespace, "ceph osd unset noup")
+		f.suggest(advice.Do("the flag noup keeps it down").Plugin(namespace, "ceph osd unset noup"))
+		return
 	}
 
+	f.transient = true
 	if pod == nil {
-		return nil
+		return
 	}
-	if running := mainContainer(pod).State.Running; running != nil && q.Now().Sub(running.StartedAt.Time) < time.Minute {
-		return advice.Do("wait a minute and ask again, because it has only just started")
+	if running := mainContainer(pod).State.Running; running != nil && q.Now().Sub(running.StartedAt.Time) < startTime {
+		f.InProgress = true
+		return
 	}
 	if kind != "osd" {
-		return networkRemedy(nodeOf(pod), health.MonPorts)
+		f.suggest(networkRemedy(nodeOf(pod), health.MonPorts))
+		return
 	}
 
-	remedy := networkRemedy(nodeOf(pod), health.OSDPorts)
+	f.suggest(networkRemedy(nodeOf(pod), health.OSDPorts))
 	if cl := q.cephCluster(namespace); cl != nil && cl.Spec.Storage.FlappingRestartIntervalHours > 0 {
-		return remedy.Then("then end the pause of spec.storage.flappingRestartIntervalHours").Kubectl(namespace, "delete pod %s", pod.Name)
+		f.replaceRemedy(f.Steps.Then("then end the pause of spec.storage.flappingRestartIntervalHours").Kubectl(namespace, "delete pod %s", pod.Name))
 	}
-	return remedy
 }
 
 // markWeightless completes f for an OSD whose CRUSH weight is 0. The usual weight is the size in TiB.
@@ -506,30 +506,10 @@ func (q *inquiry) markWeightless(f *Finding, namespace string, id int) {
 	}
 }
 
-// movedMons returns the operator's report of mons whose nodes have new addresses, or nil.
-func (q *inquiry) movedMons(namespace string) *Finding {
-	return q.memoized("moved mons "+namespace, func() *Finding {
-		cl := q.cephCluster(namespace)
-		if r := findReport(cl, names.ComponentMon); r != nil && r.Reason == "MonAddressChanged" {
-			return reportedProblem(cl, *r)
-		}
-		return nil
-	})
-}
-
-// unresponsiveMgr returns the operator's report of an active mgr that does not answer, or nil.
-func (q *inquiry) unresponsiveMgr(namespace string) *Finding {
-	cl := q.cephCluster(namespace)
-	if r := findReport(cl, names.ConditionMgrUnresponsive); r != nil {
-		return reportedProblem(cl, *r)
-	}
-	return nil
-}
-
 // mgrProblem returns a problem if no mgr is active and answers, or else nil.
 func (q *inquiry) mgrProblem(namespace string) *Finding {
-	if f := q.unresponsiveMgr(namespace); f != nil {
-		return f
+	if unresponsive := q.reported(namespace, ofType(names.ConditionMgrUnresponsive)); len(unresponsive) > 0 {
+		return unresponsive[0]
 	}
 	if c := q.ceph(namespace); c.failure != nil || c.status.MgrMap.Available {
 		return nil

@@ -37,6 +37,7 @@ func (q *inquiry) checkFinding(namespace string, check health.Check) *Finding {
 		f.State = Problem
 	}
 	f.effect = q.effectOfCheck(namespace, check)
+	f.InProgress = check.Code == "PG_DEGRADED" // unless a cause is found below it, Ceph is copying the data
 
 	remedy := check.Remedy(namespace)
 	if check.Cleared {
@@ -152,9 +153,6 @@ func (q *inquiry) describe(namespace string, check health.Check) string {
 // health explains the health of a cluster's Ceph. If Ceph cannot be asked, it has the checks that the operator last reported.
 func (q *inquiry) health(cl *cephv1.CephCluster) *Finding {
 	inCeph := q.ceph(cl.Namespace)
-	if inCeph.noQuorum {
-		return inCeph.failure
-	}
 
 	if inCeph.failure != nil {
 		f := *inCeph.failure
@@ -273,7 +271,9 @@ func troubledPGs(s status.Status) *Finding {
 	case hasCheck(s, "PG_DEGRADED"):
 		return nil
 	}
-	return newFinding("PGs").is(Warning, "not all are active and clean: %s", cmp.Or(unclean, "some are not reported yet"))
+	f := newFinding("PGs").is(Warning, "not all are active and clean: %s", cmp.Or(unclean, "some are not reported yet"))
+	f.InProgress = true
+	return f
 }
 
 // withChecks adds the health checks that concern the subject of f, and raises a warning of f to a problem if a check is one.

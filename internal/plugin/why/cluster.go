@@ -5,14 +5,13 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -21,7 +20,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/release"
-	"github.com/castellan-storage/castellan/internal/storage/loss"
 )
 
 // cluster explains the CephCluster of a namespace: the operator's reports and Ceph's health checks.
@@ -38,8 +36,8 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		}
 		if !q.markIfUnreconciled(f, cl) {
 			f.needs(q.operator(namespace).nilIfOK())
-			f.settingUp = cl.Status.ObservedGeneration == 0 && findReport(cl, names.ConditionDegraded) == nil
 		}
+		f.settingUp = cl.Status.ObservedGeneration == 0 && !cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionDegraded)
 
 		// While a cluster is meant to be stopped, its daemons are down on purpose. They are followed only once it should run
 		// again.
@@ -48,49 +46,66 @@ func (q *inquiry) cluster(namespace string) *Finding {
 			if !downtime.Requested(cl) {
 				stopped.needs(q.troubledDaemons(stopped, namespace)...)
 			}
-			return f.is(Problem, "unavailable").needs(stopped)
+			return f.unavailable(stopped)
 		}
 
 		deletion := blockedDeletion(cl)
 		f.needs(deletion).needs(q.lostNodes(cl)...)
 
-		health := newFinding("Ceph").is(Unknown, "the operator has not reached it yet")
-		if hasAnswered(cl) {
-			health = q.health(cl)
-			if q.ceph(namespace).noQuorum {
-				return f.is(Problem, "unavailable").needs(health) // the reports follow from that
-			}
-		}
-
 		// The chain lists the reports of the operator's components first, then Ceph's health, and then the other reports.
-		var summaries, components, others []*Finding
-		for _, report := range reportsOf(cl) {
-			switch {
-			case report.Type == names.ConditionReady, report.Type == names.ConditionDegraded:
-				summaries = append(summaries, q.explainReport(cl, report))
-			case awaitsCluster(report.Reason), report.Reason == "ImageNotAccepted", report.Type == names.ConditionNodeLost && len(cl.Status.LostNodes) > 0:
-				continue // the report only repeats another finding
-			case deletion != nil && report.Reason == findReport(cl, names.ConditionDeletionIsBlocked).Reason:
-				continue // the report only repeats the blocked deletion
-			case report.Type == names.ConditionCertificateExpiring:
-				others = append(others, expiringCertificate(cl, report).problemAsWarning()) // Ceph works without its dashboard
-			case slices.Contains(names.Components(), report.Type):
-				components = append(components, q.explainReport(cl, report))
-			default:
-				others = append(others, q.explainReport(cl, report))
-			}
-		}
-		f.needs(components...).needs(health).needs(others...)
+		isNew := func(r cephv1.Problem) bool { return !q.repeatsOther(cl, r) }
+		isComponent := ofType(names.Components()...)
+		isCondition := func(r cephv1.Problem) bool { return !isComponent(r) && !isSummary(r) }
+		components := q.explained(namespace, isNew, isComponent)
 
-		// The conditions Ready and Degraded only sum up the other reports. One of them is shown only if nothing more specific
-		// explains it.
-		inProgress := needsNoHelp(cl) && len(components) > 0
-		if len(summaries) > 0 && !inProgress && !degradedByNodeDaemons(cl) && !f.dependsOnProblem() {
-			f.needs(summaries[0])
+		// While a new cluster's daemons are being created, Ceph's health only says that they are missing.
+		var health *Finding
+		switch {
+		case f.settingUp && len(components) > 0:
+		case !hasAnswered(cl):
+			health = newFinding("Ceph").is(Unknown, "the operator has not reached it yet")
+		case q.ceph(namespace).noQuorum:
+			return f.unavailable(q.ceph(namespace).failure) // the reports follow from that
+		default:
+			health = q.health(cl)
+		}
+		f.needs(components...).needs(health).needs(q.explained(namespace, isNew, isCondition)...)
+
+		// The conditions Ready and Degraded also report pods and health checks, which are often what the other reports have led to.
+		if !f.hasFault() {
+			f.needs(q.explained(namespace, isNew, isSummary)...)
 		}
 
 		return f.needs(q.replacements(cl, (*Finding).problemAsWarning)...).needs(failingDisks(cl)...).problemsFirst()
 	})
+}
+
+// unavailable completes the finding of a cluster that serves nothing. The cause says that too, so it is no effect of its own.
+func (f *Finding) unavailable(cause *Finding) *Finding {
+	f.effect.hidden = true
+	return f.is(Problem, "unavailable").needs(cause)
+}
+
+// statedElsewhere matches the reports that a component repeats, that have findings of their own, or that only inform.
+var statedElsewhere = ofType(names.ConditionCephxKeysRotated, names.ConditionDeletionIsBlocked, names.ConditionStopped, names.ConditionNodeMaintenance)
+
+// repeatsOther reports whether another finding about a cluster says what one of its reports says.
+func (q *inquiry) repeatsOther(cl *cephv1.CephCluster, r cephv1.Problem) bool {
+	sameReason := withReasons(r.Reason)
+	hasOtherType := func(other cephv1.Problem) bool { return other.Type != r.Type }
+
+	switch {
+	case statedElsewhere(r), awaitsCluster(r.Reason) && !isSummary(r), r.Reason == "ImageNotAccepted", r.Reason == kit.ReasonStalled:
+		return true
+	case r.Type == names.ConditionOSDsUp:
+		return slices.ContainsFunc(plugin.ReplacementsOf(cl), func(entry cephv1.OSDReplacement) bool { return ceph.OSDName(entry.ID) == r.Subject })
+	case r.Type == names.ConditionNodeLost:
+		return len(cl.Status.LostNodes) > 0
+	case isSummary(r) && !slices.ContainsFunc(cl.Status.Problems, ofType(r.Type)):
+		// Such a summary has no problem of its own, and bears the reason of the first that it sums up.
+		return q.hasReport(cl.Namespace, sameReason, hasOtherType, func(other cephv1.Problem) bool { return other.Type != names.ConditionReady })
+	}
+	return q.hasReport(cl.Namespace, sameReason, ofType(names.ConditionDeletionIsBlocked))
 }
 
 // wholeCluster explains a cluster, and adds as warnings its resources that report a problem and its PVCs that are stuck.
@@ -102,9 +117,8 @@ func (q *inquiry) wholeCluster(namespace string) *Finding {
 	if q.cephCluster(namespace) == nil {
 		return &f
 	}
-	f.DependsOn = slices.Clone(f.DependsOn)
-	f.needs(q.knownDefects(namespace)...).needs(q.lostStorage(namespace)...)
-	if len(f.rootProblems()) > 0 {
+	f.DependsOn = slices.Concat(q.outages(namespace), f.DependsOn)
+	if f.settingUp || f.hasFault() {
 		return f.needs(q.mistakesInResources(namespace)...).needs(q.stuckPVCs(namespace, onlyName).nilIfOK())
 	}
 
@@ -113,26 +127,8 @@ func (q *inquiry) wholeCluster(namespace string) *Finding {
 	if len(resources.rootProblems()) == 0 {
 		f.needs(q.hiddenShortages(namespace)...)
 	}
-	f.needs(q.shortfalls(q.cephCluster(namespace))...)
-	return f.needs(q.unappliedSpec(namespace)...).needs(q.namedDisksWithData(namespace)...).needs(resources, q.stuckPVCs(namespace, explainEach))
-}
-
-// unappliedSpec warns of the parts of a cluster's spec that have no effect. They leave the cluster Ready.
-func (q *inquiry) unappliedSpec(namespace string) (findings []*Finding) {
-	cl := q.cephCluster(namespace)
-	for _, c := range cl.Status.Conditions {
-		remedy, applies := map[cephv1.ConditionType]advice.Remedy{
-			names.ConditionSettingsIgnored:    advice.Do("correct these fields, or take them out of the CephCluster"),
-			names.ConditionOSDSettingsPending: advice.Do("revert the edit, or apply it to the existing OSDs").Guide("guides/osd-provisioning.md#edits-and-existing-osds"),
-		}[c.Type]
-		if !applies || c.Status != corev1.ConditionTrue {
-			continue
-		}
-		for _, problem := range plugin.ConditionProblems(cl, c) {
-			findings = append(findings, conditionFinding(cl, problem).suggest(remedy))
-		}
-	}
-	return findings
+	f.needs(q.shortfalls(q.cephCluster(namespace))...).needs(q.knownDefects(namespace)...).needs(q.importedKeys(namespace)...)
+	return f.needs(q.namedDisksWithData(namespace)...).needs(resources, q.stuckPVCs(namespace, explainEach))
 }
 
 // resourceList holds resources of the operator's kinds. readFailure collects the failed reads.
@@ -176,13 +172,12 @@ func (q *inquiry) troubledResources(namespace string) *Finding {
 
 	var deleted, others []*unstructured.Unstructured
 	for _, obj := range all.items {
-		conditions := kube.Conditions(obj)
-		unseen := len(conditions) == 0 && q.Now().Sub(obj.GetCreationTimestamp().Time) > usualDelay
+		unseen := len(kube.Conditions(obj)) == 0 && q.Now().Sub(obj.GetCreationTimestamp().Time) > usualDelay
 
 		switch {
 		case blockedDeletion(obj) != nil:
 			deleted = append(deleted, obj)
-		case unseen, slices.ContainsFunc(conditions, func(c metav1.Condition) bool { return names.IsProblem(c.Type, c.Status) }):
+		case unseen, len(kube.Problems(obj)) > 0:
 			others = append(others, obj)
 		}
 	}
@@ -196,16 +191,15 @@ func (q *inquiry) troubledResources(namespace string) *Finding {
 	})...)
 }
 
-// lostStorage returns the resources that have lost data in Ceph. Unlike their other troubles, that is a problem of the whole cluster.
-func (q *inquiry) lostStorage(namespace string) (findings []*Finding) {
-	for _, obj := range q.resourcesOf(namespace, clusterKinds...).items {
-		for _, problem := range plugin.ProblemsOf(obj, names.ConditionReady) {
-			if problem.Reason == loss.Reason {
-				findings = append(findings, newFinding(kit.Name(obj)).setFromOperator(Problem, problem))
-			}
-		}
-	}
-	return findings
+// outages explains the resources that applications cannot use. Unlike their other troubles, that is a problem of the whole cluster.
+// Without a quorum, none can be used, and that is the one cause.
+func (q *inquiry) outages(namespace string) []*Finding {
+	down := slices.DeleteFunc(q.resourcesOf(namespace, clusterKinds...).items, func(obj *unstructured.Unstructured) bool {
+		return !slices.ContainsFunc(kube.Problems(obj), isOutage) || q.ceph(namespace).noQuorum
+	})
+	return explainFew(down, func(obj *unstructured.Unstructured) *Finding {
+		return q.resource(obj.GetKind(), namespace, obj.GetName())
+	})
 }
 
 // mistakesInResources warns of the resources that were deleted while in use, or whose spec is invalid. Unlike their other
@@ -215,13 +209,10 @@ func (q *inquiry) mistakesInResources(namespace string) []*Finding {
 
 	var deleted, invalid []*Finding
 	for _, obj := range all.items {
-		ready := meta.FindStatusCondition(kube.Conditions(obj), names.ConditionReady)
-		isInvalid := ready != nil && ready.Status == metav1.ConditionFalse && ready.Reason == kit.ReasonInvalidSpec && ready.ObservedGeneration >= obj.GetGeneration()
-
 		if deletion := blockedDeletion(obj); deletion != nil {
 			deleted = append(deleted, deletion)
-		} else if isInvalid {
-			invalid = append(invalid, newFinding(kit.Name(obj)).invalidSpec(obj, plugin.ProblemsOf(obj, names.ConditionReady)[0]))
+		} else if slices.ContainsFunc(kube.Problems(obj), withReasons(kit.ReasonInvalidSpec)) {
+			invalid = append(invalid, q.resource(obj.GetKind(), namespace, obj.GetName()))
 		}
 	}
 	return append(explainFew(slices.Concat(deleted, invalid), (*Finding).problemAsWarning), all.readFailure.DependsOn...)
@@ -242,14 +233,6 @@ func (q *inquiry) defectsOf(namespace string, area release.Area) (notes []*Findi
 		notes = append(notes, newNote("known defect", "%s", defect))
 	}
 	return notes
-}
-
-// degradedByNodeDaemons reports whether a cluster is ready, and Degraded only repeats the report about its node daemons. That
-// report is a warning with a remedy. Degraded has no remedy, and would hide the report.
-func degradedByNodeDaemons(cl *cephv1.CephCluster) bool {
-	degraded := findReport(cl, names.ConditionDegraded)
-	component := findReport(cl, names.ComponentNodeDaemons)
-	return degraded != nil && component != nil && degraded.Reason == component.Reason && findReport(cl, names.ConditionReady) == nil
 }
 
 // deniedDaemons explains the daemons that have no pod to look at, because the API server refuses to create it.

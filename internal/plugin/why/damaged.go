@@ -43,8 +43,7 @@ func (q *inquiry) explainCrash(f *Finding, pod *corev1.Pod, diagnosis diagnose.D
 		reason, damaged = diagnose.OSDCrash(cmp.Or(q.crashLog(pod, container, crashLogLines), end.Message))
 	case !isCephDaemon(pod) && len(pvcsOf(pod)) > 0:
 		if cause, remedy := diagnose.Exit(pod, name, q.crashLog(pod, container, applicationLogLines)); cause != "" {
-			f.Message = "crashes, because " + cause
-			f.replaceRemedy(remedy)
+			f.setFromLog("crashes, because "+cause, remedy)
 		}
 	}
 	if reason == "" {
@@ -58,26 +57,40 @@ func (q *inquiry) explainCrash(f *Finding, pod *corev1.Pod, diagnosis diagnose.D
 			f.Message = "crashes: " + reason
 		}
 		if cause, remedy := diagnose.Exit(pod, name, reason); cause != "" {
-			f.Message = "crashes, because " + cause
-			f.replaceRemedy(remedy)
+			f.setFromLog("crashes, because "+cause, remedy)
 		}
 		return
 	}
 	f.Message = "cannot use its store, which is damaged: " + reason
 
-	// A rebuild erases the store. Until the data is known to be elsewhere, that store may be all that is left of it.
+	f.replaceRemedy(q.rebuildRemedy(pod))
+}
+
+// setFromLog gives the finding of a pod the cause that its log has shown. A cause that is not certain has no remedy.
+func (f *Finding) setFromLog(message string, remedy advice.Remedy) {
+	f.Message = message
+	f.InProgress = false
+	f.transient = false
+	if len(remedy) > 0 {
+		f.causeFromLog = true
+		f.replaceRemedy(remedy)
+	}
+}
+
+// rebuildRemedy is for the pod of an OSD that has lost its store. A rebuild erases what is left of that, so it is advised only
+// once the data is known to be elsewhere.
+func (q *inquiry) rebuildRemedy(pod *corev1.Pod) advice.Remedy {
 	id := pod.Labels[names.OSDIDLabel]
 	switch {
-	case !q.servedWithout(pod.Namespace, id):
-		f.replaceRemedy(advice.Do("keep its disk as it is, because Ceph is not known to have all data without it: start the other OSDs and the mgr, and ask again"))
+	case q.downInCeph(pod.Namespace, "osd", id) == "" || !q.servesAllData(pod.Namespace):
+		return advice.Do("keep its disk as it is, because Ceph is not known to have all data without it: start the other OSDs and the mgr, and ask again")
 	case q.hasInconsistentPG(pod.Namespace):
-		const keep = "keep its disk or PVCs as they are, because they may have the only good copy of an inconsistent PG"
-		f.replaceRemedy(advice.Do(keep+", and replace them").Plugin(pod.Namespace, "osd replace %s", id))
+		return advice.Do("keep its disk or PVCs as they are, because they may have the only good copy of an inconsistent PG, and replace them").
+			Plugin(pod.Namespace, "osd replace %s", id)
 	case pod.Labels[names.PVCLabel] != "":
-		f.replaceRemedy(advice.Do("Ceph has all data without it, so rebuild it on new PVCs").Plugin(pod.Namespace, "osd replace %s", id))
-	default:
-		f.replaceRemedy(advice.Do("Ceph has all data without it, so rebuild it on its own disk").Plugin(pod.Namespace, "osd replace %s --same-disk", id))
+		return advice.Do("Ceph has all data without it, so rebuild it on new PVCs").Plugin(pod.Namespace, "osd replace %s", id)
 	}
+	return advice.Do("Ceph has all data without it, so rebuild it on its own disk").Plugin(pod.Namespace, "osd replace %s --same-disk", id)
 }
 
 // explainListener replaces the message and the remedy of a daemon that runs and is not ready, if it could not bind its port
@@ -90,8 +103,7 @@ func (q *inquiry) explainListener(f *Finding, pod *corev1.Pod) {
 	name := mainContainer(pod).Name
 	const previousRun = false
 	if problem, remedy := diagnose.BindFailure(pod, name, q.log(pod, name, previousRun, crashLogLines)); problem != "" {
-		f.Message = problem
-		f.replaceRemedy(remedy)
+		f.setFromLog(problem, remedy)
 	}
 }
 
@@ -130,11 +142,11 @@ func (q *inquiry) hasInconsistentPG(namespace string) bool {
 	})
 }
 
-// servedWithout reports whether Ceph has an OSD down and still serves all objects. The operator checks that again, and
-// more strictly, before it destroys the OSD.
-func (q *inquiry) servedWithout(namespace, id string) bool {
+// servesAllData reports whether Ceph serves all objects with the OSDs that are up. The operator checks that again, and more
+// strictly, before it destroys an OSD.
+func (q *inquiry) servesAllData(namespace string) bool {
 	inCeph := q.ceph(namespace)
-	if inCeph.failure != nil || q.mgrProblem(namespace) != nil || q.downInCeph(namespace, "osd", id) == "" {
+	if inCeph.failure != nil || q.mgrProblem(namespace) != nil {
 		return false
 	}
 

@@ -1,7 +1,6 @@
 package why
 
 import (
-	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -10,28 +9,26 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // blockedDeletion returns a problem if a resource was deleted while something still needs it, and otherwise nil. No other
 // finding may hide that problem, because the data is removed as soon as its last user is gone.
 func blockedDeletion(obj client.Object) *Finding {
-	blockers := plugin.ProblemsOf(obj, names.ConditionDeletionIsBlocked)
+	blockers := kube.ProblemsOf(obj, names.ConditionDeletionIsBlocked)
 	if len(blockers) == 0 {
 		return nil
 	}
 
-	// Each blocker has a remedy of its own, and they share steps, such as the one that undoes the deletion.
 	var statements []string
-	var steps advice.Remedy
 	for _, blocker := range blockers {
 		statements = append(statements, blocker.Statement())
-		steps = steps.And(slices.DeleteFunc(blocker.Remedy, func(step cephv1.Step) bool { return slices.Contains(steps, step) }))
 	}
 
 	blocked := blockers[0]
-	f := newFinding(kit.Name(obj)).is(Problem, "is being deleted: %s", strings.Join(statements, "; ")).withReason(blocked.Reason).suggest(steps)
+	f := newFinding(kit.Name(obj)).is(Problem, "is being deleted: %s", strings.Join(statements, "; ")).withReason(blocked.Reason)
+	f.suggest(mostCarefulRemedy(blockers))
 	f.deletionBlocked = true
 	if blocked.Reason != kit.ReasonHasDependents {
 		return f
@@ -41,6 +38,19 @@ func blockedDeletion(obj client.Object) *Finding {
 	// merges them into one root cause.
 	f.causeKey = "deleted while in use"
 	return f
+}
+
+// mostCarefulRemedy returns one remedy for all blockers of a deletion. The first blocker's begins with the command that undoes the
+// deletion. A blocker that holds data has a step more, which keeps the data, and no other blocker's "delete them" may precede that.
+func mostCarefulRemedy(blockers []cephv1.Problem) advice.Remedy {
+	first := advice.Remedy(blockers[0].Remedy)
+	careful := first
+	for _, other := range blockers[1:] {
+		if len(first) > 0 && len(other.Remedy) >= len(careful) {
+			careful = first[:1].Otherwise(other.Remedy)
+		}
+	}
+	return careful
 }
 
 // deletedBlockPool warns of the blocked deletion of a pool's CephBlockPool, or returns nil.

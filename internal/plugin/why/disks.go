@@ -2,6 +2,7 @@ package why
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -100,10 +101,36 @@ func (q *inquiry) deviceReports(namespace string) []nodeDisks {
 			if err != nil {
 				n.readFailure = newFinding("disks of "+n.node).is(Unknown, "%v", err)
 			}
+			records, _ := reports.Records(byName[name]) // without them, no disk counts as that of a purged OSD
+			q.markPurged(namespace, n.devices, records)
 			all = append(all, n)
 		}
 		return all
 	})
+}
+
+// purgedOSD replaces the reason of a disk that holds an OSD which Ceph no longer has. A node cannot know that.
+const purgedOSD wire.DeviceReason = "PurgedOSD"
+
+// markPurged changes the devices of a node that hold a purged OSD. records are the OSDs that the node has found.
+func (q *inquiry) markPurged(namespace string, devices []wire.Device, records []reports.Record) {
+	if !hasAnswered(q.cephCluster(namespace)) || q.ceph(namespace).failure != nil {
+		return
+	}
+
+	// A disk can hold several OSDs, or the metadata of another, and is in use while any of them exists.
+	for i, d := range devices {
+		isOn := func(part *wire.Part) bool {
+			return part != nil && slices.Contains([]string{part.Path, "/dev/" + part.Disk}, d.Path)
+		}
+		held := slices.DeleteFunc(slices.Clone(records), func(r reports.Record) bool { return !slices.ContainsFunc([]*wire.Part{&r.Data, r.DB, r.WAL}, isOn) })
+		exists := func(r reports.Record) bool { return q.ceph(namespace).nodeByID[r.ID].Type == "osd" }
+		if len(held) > 0 && !slices.ContainsFunc(held, exists) && (d.Use || d.Reason == wire.InUse) {
+			devices[i].Use = false
+			devices[i].Reason = purgedOSD
+			devices[i].Message = fmt.Sprintf("it still holds osd.%d, which was purged from Ceph", held[0].ID)
+		}
+	}
 }
 
 // unusedSelectedDisks explains the selected disks that serve no OSD, for a cluster that lacks OSDs. Another OSD on a node
@@ -140,6 +167,10 @@ func (q *inquiry) namedDisksWithData(namespace string) (found []*Finding) {
 // idle, because one of them may hold an OSD.
 func holdsData(d wire.Device) bool { return d.Reason == wire.HasData || d.Wipe != nil }
 
+func newDiskFinding(node string, disk wire.Device) *Finding {
+	return newFinding(strings.TrimSuffix("disk "+disk.Path+" of node "+node+", serial "+disk.Serial, ", serial "))
+}
+
 // skippedDisks explains the disks of a node that spec.storage selects and that serve no OSD.
 func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding) {
 	if n.readFailure != nil {
@@ -155,11 +186,17 @@ func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding)
 		Kubectl(namespace, "annotate --overwrite cephcluster %s %s=%d", cl.Name, names.RescanAnnotation, q.Now().Unix())
 	cannotBeUsed := []wire.DeviceReason{wire.TooSmall, wire.Unavailable, wire.NotInspected, wire.NoMetadata}
 	for _, disk := range n.devices {
-		f := newFinding(strings.TrimSuffix("disk "+disk.Path+" of node "+n.node+", serial "+disk.Serial, ", serial ")).is(Problem, "is not used: %s", disk.Message)
+		f := newDiskFinding(n.node, disk).is(Problem, "is not used: %s", disk.Message)
 
 		// A filter also matches the system disk and its partitions, which nobody expects to become OSDs.
 		expected := disk.Named || disk.Type != device.Partition
 		switch {
+		case disk.Reason == purgedOSD && q.servesAllData(namespace):
+			f.Message += "; Ceph has all data without it, and a wiped disk gets a new OSD"
+			wipe := &wire.Wipe{ByID: disk.ByID}
+			f.suggest(wipe.Advice(n.node, "")[1:].And(rescan)) // the first step would keep data that nobody needs
+		case disk.Reason == purgedOSD:
+			f.suggest(advice.Do("keep it as it is until all PGs are active, because it may have the only copy of some"))
 		case disk.Wipe != nil:
 			f.suggest(disk.Wipe.Advice(n.node, "leave it out of spec.storage").And(rescan))
 		case disk.Reason == wire.ForeignOSD && disk.Foreign != "":
@@ -198,24 +235,6 @@ func (q *inquiry) addSpareDisksTip(f *Finding, namespace string, helps func(node
 
 func anyNode(nodeDisks) bool { return true }
 
-// swappedDisk returns the operator's report that a new disk has taken the place of an OSD's disk, or nil. pod may be nil.
-func (q *inquiry) swappedDisk(namespace, id string, pod *corev1.Pod) *Finding {
-	cl := q.cephCluster(namespace)
-	report := findReport(cl, names.ConditionDiskSwapped)
-	number, err := strconv.Atoi(id)
-	if report == nil || pod == nil || err != nil {
-		return nil
-	}
-
-	var cm corev1.ConfigMap
-	q.get("ConfigMap", namespace, osdspec.StatusMap(nodeOf(pod)), &cm)
-	outcome, _ := reports.Swaps(&cm) // without the node's report, the OSD's pod is the cause
-	if _, swapped := outcome.Swapped[number]; !swapped {
-		return nil
-	}
-	return reportFinding(cl, *report)
-}
-
 // nodesWithoutDisks explains the nodes on which spec.storage selects no usable disk.
 func (q *inquiry) nodesWithoutDisks(namespace string) []*Finding {
 	return explainFew(slices.DeleteFunc(slices.Clone(q.deviceReports(namespace)), nodeDisks.hasOSD), func(n nodeDisks) *Finding {
@@ -230,20 +249,27 @@ func (q *inquiry) nodesWithoutDisks(namespace string) []*Finding {
 	})
 }
 
-// diskOfOSD names the disk of an OSD so that it can be found in a chassis, or returns "".
-func (q *inquiry) diskOfOSD(namespace, id string) string {
+// withDiskOfOSD completes the finding about the pod of an OSD that does not run. Its title gets what finds the disk in a chassis.
+// If the node's last scan could not read that disk, that is the cause.
+func (q *inquiry) withDiskOfOSD(f *Finding, pod *corev1.Pod, id string) {
+	// Without the Deployment or the node's report, the pod remains the cause.
 	var d appsv1.Deployment
-	if _, found := q.get("Deployment", namespace, "rook-ceph-osd-"+id, &d); !found {
-		return ""
-	}
-
+	var report corev1.ConfigMap
+	q.get("Deployment", pod.Namespace, osdspec.App+"-"+id, &d)
+	q.get("ConfigMap", pod.Namespace, osdspec.StatusMap(nodeOf(pod)), &report)
 	record, _ := reports.OnDeployment(&d)
-	var parts []string
-	if record.Data.Serial != "" {
-		parts = append(parts, "serial "+record.Data.Serial)
+	devices, _ := reports.Devices(&report)
+
+	if record.Data.Serial == "" {
+		return
 	}
-	if record.Data.Slot != "" {
-		parts = append(parts, "slot "+record.Data.Slot)
+	f.title += strings.TrimSuffix(", disk with serial "+record.Data.Serial+", slot "+record.Data.Slot, ", slot ")
+
+	for _, disk := range devices {
+		if disk.Serial == record.Data.Serial && disk.Reason == wire.NotInspected {
+			f.needs(newDiskFinding(nodeOf(pod), disk).is(Problem, "holds osd.%s, and %s", id, disk.Message).
+				suggest(advice.Do("check its cable and the node's kernel log, because its data may be intact").
+					Then("if the disk has failed, replace it").Plugin(pod.Namespace, "osd replace %s", id)))
+		}
 	}
-	return strings.Join(parts, ", ")
 }

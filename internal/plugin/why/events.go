@@ -18,6 +18,8 @@ const (
 	currentWarningAge = 10 * time.Minute
 	// usualDelay is how long a step may take without any message before it counts as stuck. Most need a few seconds.
 	usualDelay = 30 * time.Second
+	// startTime is how long a pod that reports no failure may take to start.
+	startTime = time.Minute
 )
 
 // restartController restarts the controller plugin of a volume's driver. Volume.Fill completes it.

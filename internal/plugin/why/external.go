@@ -2,9 +2,9 @@ package why
 
 import (
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -42,15 +42,32 @@ func (v volume) toCreate(remedy advice.Text) advice.Text {
 
 // unreachableProvider explains why an external cluster has failed with err. Only the operator can tell a bad import
 // from a provider that is down.
-func unreachableProvider(cl *cephv1.CephCluster, err error) *Finding {
-	f := newFinding("Ceph")
-	if r := findReport(cl, names.ComponentLifecycle); r != nil {
-		switch r.Reason {
-		case access.ReasonImportMissing, access.ReasonImportInvalid, access.ReasonNoProvider, access.ReasonPermissions:
-			return f.setFromOperator(Problem, *r)
+func (q *inquiry) unreachableProvider(namespace string, err error) *Finding {
+	f := newFinding("Ceph").is(Problem, "the external cluster does not answer the operator: %v", err)
+	f.effect.hidden = true // the operator's report says the same
+	return f.suggest(advice.Do("ask again in a minute, when the operator has found the cause")).
+		needs(q.reported(namespace, ofType(names.ComponentLifecycle), hasCause)...)
+}
+
+// importedKeys explains the Secrets with which the StorageClasses of an external cluster log in. The provider can remove their
+// users, which nothing in Kubernetes shows. A key that cannot be checked is a note, because most providers allow no check.
+func (q *inquiry) importedKeys(namespace string) (findings []*Finding) {
+	var classes storagev1.StorageClassList
+	if !q.isExternal(namespace) || q.Client.List(q.ctx, &classes) != nil {
+		return nil // an administrator of the cluster's namespace need not be allowed to see the classes
+	}
+
+	for _, class := range classes.Items {
+		if v := q.volumeOfClass(&class); v.Cluster == namespace {
+			findings = append(findings, q.logins(v, classLogins(v, false))...)
 		}
 	}
-	return f.is(Problem, "the external cluster does not answer the operator: %v", err).suggest(advice.Do("ask again in a minute, when the operator has found the cause"))
+	for i, f := range findings {
+		if f.State == Unknown {
+			findings[i] = newNote(f.Subject, "%s", f.Message)
+		}
+	}
+	return findings
 }
 
 // deletedNamespace explains an external cluster whose namespace is being deleted, or returns nil. The operator's Role

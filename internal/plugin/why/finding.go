@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 )
 
@@ -33,6 +32,9 @@ type Finding struct {
 	Message string `json:"message,omitempty"`
 	// Reason is the operator's code for Message, if the operator has reported it.
 	Reason string `json:"reason,omitempty"`
+	// InProgress means that the operator, Kubernetes or Ceph is at work, and needs nobody's help so far. As a root cause, such a
+	// finding is a warning without a remedy.
+	InProgress bool `json:"inProgress,omitempty"`
 	// Affects says what follows from a root cause. It is empty in the chain.
 	Affects []string `json:"affects,omitempty"`
 	// Steps are the remedy, and Remedy has them in one line.
@@ -50,6 +52,21 @@ type Finding struct {
 	causeKey string
 	// effect says how the finding appears among the effects of a deeper cause.
 	effect effect
+	// daemon is the daemon that the finding is about, such as osd.3, if that is not its subject. The effects do not repeat it.
+	daemon string
+	// symptoms are the health checks and workloads that fail because of an outage whose cause the operator knows. They are its
+	// effects, and no root causes.
+	symptoms []*Finding
+	// outage means that the operator has established why applications cannot use the subject. That is a root cause, even if its
+	// dependencies have problems too.
+	outage bool
+	// causeFromLog means that a log, which the operator does not read, has shown the cause and its remedy.
+	causeFromLog bool
+	// transient means that the subject is not in service, and that no failure of it is known. It is in progress if the operator is
+	// starting daemons above it in the chain, and asks for no help.
+	transient bool
+	// startsDaemons and needsPerson say those two things of a report.
+	startsDaemons, needsPerson bool
 	// deletionBlocked means that the subject was deleted and cannot go yet. That is a root cause, even if its dependencies
 	// have problems too.
 	deletionBlocked bool
@@ -90,11 +107,6 @@ func (f *Finding) is(state State, format string, args ...any) *Finding {
 	f.State = state
 	f.Message = fmt.Sprintf(format, args...)
 	return f
-}
-
-// setFromOperator sets the state, and takes the message and the remedy from a problem that the operator has reported.
-func (f *Finding) setFromOperator(state State, problem cephv1.Problem) *Finding {
-	return f.is(state, "%s", problem.Statement()).withReason(problem.Reason).suggest(problem.Remedy)
 }
 
 // withReason records the operator's code for the message. It stands in for a message that is empty.
@@ -151,7 +163,7 @@ func (f *Finding) problemsFirst() *Finding {
 // nilIfOK returns nil if the subject and all its dependencies are OK, and otherwise f. Since needs ignores nil, that keeps a
 // healthy dependency out of the chain.
 func (f *Finding) nilIfOK() *Finding {
-	if f.State == OK && !slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return d.nilIfOK() != nil }) {
+	if !f.contains(func(d *Finding) bool { return d.State != OK }) {
 		return nil
 	}
 	return f
@@ -180,6 +192,11 @@ func (f *Finding) anyProblemAsWarning() *Finding {
 
 // isProblem reports whether the subject itself has a problem, even if that was turned into a warning.
 func (f *Finding) isProblem() bool { return f.State == Problem || f.wasProblem }
+
+// hasFault reports whether the dependencies lead to a problem that is more than work in progress.
+func (f *Finding) hasFault() bool {
+	return slices.ContainsFunc(newFinding("").needs(f.DependsOn...).rootProblems(), func(cause Finding) bool { return !cause.InProgress })
+}
 
 // dependsOnProblem reports whether the dependencies lead to a problem, whatever the state of the subject itself is.
 func (f *Finding) dependsOnProblem() bool {
@@ -220,9 +237,9 @@ func (f *Finding) roots(includeWarnings bool) (roots []Finding) {
 	self.Subject = cmp.Or(f.title, f.Subject)
 	self.DependsOn = nil
 
-	// The subject is a root cause itself if no dependency explains its trouble. A blocked deletion always is one.
+	// The subject is a root cause itself if no dependency explains its trouble. A blocked deletion and an outage always are.
 	isTroubled := f.State == Problem || f.State == Warning
-	if isTroubled && (len(roots) == 0 || f.deletionBlocked) {
+	if isTroubled && (len(roots) == 0 || f.deletionBlocked || f.outage) {
 		return slices.Insert(roots, 0, self)
 	}
 
@@ -233,6 +250,11 @@ func (f *Finding) roots(includeWarnings bool) (roots []Finding) {
 		return slices.Insert(roots, 0, self)
 	}
 	return roots
+}
+
+// contains reports whether a finding, or any that it depends on, matches.
+func (f *Finding) contains(matches func(*Finding) bool) bool {
+	return matches(f) || slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return d.contains(matches) })
 }
 
 // sameSubject reports whether two root causes have the same subject and fault. One resource can report several faults.
@@ -250,8 +272,7 @@ func (f *Finding) walk(visit func(*Finding)) {
 
 // fullyChecked reports whether every read for the finding and its dependencies has succeeded.
 func (f *Finding) fullyChecked() bool {
-	checked := f.State != Unknown || f.skipped
-	return checked && !slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return !d.fullyChecked() })
+	return !f.contains(func(d *Finding) bool { return d.State == Unknown && !d.skipped })
 }
 
 // withInheritedStates returns a copy in which a subject that is OK by itself has the worst state of what it depends on.

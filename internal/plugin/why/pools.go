@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/health"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/storage/blocknames"
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
@@ -71,7 +72,7 @@ func (q *inquiry) pool(namespace, name string) *Finding {
 	if full := q.fullPool(namespace, pool); full != nil {
 		return full.needs(notes...)
 	}
-	pgs := q.placementGroups(namespace, pool).needs(q.crushMismatch(namespace)).needs(notes...)
+	pgs := q.placementGroups(namespace, pool).needs(asWarnings(q.reported(namespace, ofType(names.ConditionCRUSHHostMismatch)))...).needs(notes...)
 	return q.withChecks(pgs, namespace, inCeph.poolSubject(pool))
 }
 
@@ -247,11 +248,24 @@ func (q *inquiry) explainUncleanPGs(f *Finding, namespace string, pool osd.Pool,
 		return f.needs(asCausesOf(f.State, q.daemons(namespace, "osd", out))...)
 	}
 
-	// Pools share their OSDs, so they usually recover together. The key merges them into one root cause.
-	if f.State == Warning && slices.Equal(count.remedy(namespace), health.RecoveryRemedy(namespace)) {
+	// PGs recover and peer by themselves. Pools share their OSDs and so do that together, and the key merges them into one root
+	// cause. Ceph raises PG_AVAILABILITY once peering has taken too long.
+	remedy := count.remedy(namespace)
+	recovers := slices.Equal(remedy, health.RecoveryRemedy(namespace))
+	peers := slices.Equal(remedy, health.PeeringRemedy(namespace)) && !count.states.Has("laggy") && !hasCheck(q.ceph(namespace).status, "PG_AVAILABILITY")
+	if recovers || peers {
+		f.InProgress = true
 		f.causeKey = "recovery"
 	}
-	return f.suggest(count.remedy(namespace))
+	return f.suggest(remedy)
+}
+
+// asWarnings applies problemAsWarning to each finding.
+func asWarnings(findings []*Finding) (warnings []*Finding) {
+	for _, f := range findings {
+		warnings = append(warnings, f.problemAsWarning())
+	}
+	return warnings
 }
 
 // asCausesOf returns copies of causes in which each warning has the given state, which is that of their effect. An OSD that
@@ -340,22 +354,17 @@ func (s *cephState) usersPoolsFirst() []osd.Pool {
 type pgCount struct {
 	inactive, unclean int
 	inactiveStates    map[string]bool
-	// states has the states of the PGs that were listed, such as "active+degraded".
+	// states has the words in the states of the PGs that were listed, such as "active" and "degraded".
 	states sets.Set[string]
 }
 
 // remedy returns the remedy for PGs whose OSDs are all up and in. The cases begin with the states that waiting is least
 // likely to end.
 func (c pgCount) remedy(namespace string) advice.Remedy {
-	words := sets.New[string]()
-	for state := range c.states {
-		words.Insert(strings.Split(state, "+")...)
-	}
-
 	switch {
-	case words.HasAny("incomplete", "down", "stale", "recovery_unfound", "backfill_unfound"):
+	case c.states.HasAny("incomplete", "down", "stale", "recovery_unfound", "backfill_unfound"):
 		return health.MissingCopyRemedy(namespace)
-	case words.HasAny("backfill_toofull", "recovery_toofull"):
+	case c.states.HasAny("backfill_toofull", "recovery_toofull"):
 		return health.NearlyFullRemedy(namespace)
 	case c.inactive > 0:
 		return health.PeeringRemedy(namespace)
@@ -376,7 +385,7 @@ func countPGs(pgs []pg.PG, p osd.Pool) pgCount {
 		case !pg.Clean(g.State):
 			count.unclean++
 		}
-		count.states.Insert(g.State)
+		count.states.Insert(strings.Split(g.State, "+")...)
 	}
 	return count
 }

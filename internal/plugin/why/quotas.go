@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -26,7 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
 
-// This file checks the quotas of CephFS volumes, subvolume groups, buckets and S3 users.
+// This file checks the sizes of block and CephFS volumes, and the quotas of subvolume groups, buckets and S3 users.
 
 const (
 	// nearlyFull is the share of a quota at which the warning begins. A write that does not fit fails, so applications can
@@ -156,9 +158,41 @@ func (q *inquiry) subvolumeQuota(namespace string, group fs.Group, subvolume str
 
 	used := int64(info.Used)
 	limit := int64(info.Quota)
-	remedy := advice.Do("delete files, or let the volume grow, also in its manifest").
-		Kubectl(pvc.Namespace, `patch pvc %s -p '{"spec":{"resources":{"requests":{"storage":"%s"}}}}'`, pvc.Name, doubled(used, limit, resource.BinarySI))
-	return quota(subject, used, limit, kit.Bytes, remedy)
+	return quota(subject, used, limit, kit.Bytes, growPVC("delete files, or let the volume grow, also in its manifest", pvc, used, limit))
+}
+
+// growPVC is the remedy for a volume that is too small. step is its text.
+func growPVC(step advice.Text, pvc corev1.ObjectReference, used, size int64) advice.Remedy {
+	return advice.Do(step).
+		Kubectl(pvc.Namespace, `patch pvc %s -p '{"spec":{"resources":{"requests":{"storage":"%s"}}}}'`, pvc.Name, doubled(used, size, resource.BinarySI))
+}
+
+// imageUse warns of the filesystem of a block volume that may be full, or returns nil. Ceph knows only what is allocated, and
+// that includes deleted files until they are trimmed. A raw block device is often allocated in full, so it is left out.
+func (q *inquiry) imageUse(v volume, pv *corev1.PersistentVolume) *Finding {
+	hasFilesystem := v.isBlockDriver() && !isBlock(pv.Spec.VolumeMode) && pv.Status.Phase == corev1.VolumeBound
+	if !hasFilesystem || v.growing || v.Cluster == "" || q.ceph(v.Cluster).failure != nil {
+		return nil
+	}
+
+	pvc := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
+	subject := "size of PVC " + pvc.Namespace + "/" + pvc.Name
+	all, err := q.ceph(v.Cluster).images()
+	if err != nil {
+		return notChecked(subject, "the images cannot be read: "+err.Error())
+	}
+
+	name := cmp.Or(v.parameters["imageName"], pv.Spec.CSI.VolumeHandle) // a static volume has its image as its handle
+	i := slices.IndexFunc(all, func(image images.Usage) bool { return image.Pool == v.parameters["pool"] && image.Name == name })
+	if i < 0 || float64(ptr.Deref(all[i].Used, 0)) <= nearlyFull*float64(all[i].Size) {
+		return nil
+	}
+
+	used := int64(*all[i].Used)
+	size := int64(all[i].Size)
+	remedy := growPVC("if df in its pod shows it full, delete files or let the volume grow, also in its manifest", pvc, used, size).
+		Then("otherwise deleted files still hold their space, so trim it").Guide("guides/reclaim-space.md")
+	return newFinding(subject).is(Warning, "is probably full: %s of %s are allocated", kit.Bytes(float64(used)), kit.Bytes(float64(size))).suggest(remedy)
 }
 
 // claimQuotas explains the quotas of a claim's bucket, and those of the bucket's owner. The owner's quotas apply no matter

@@ -53,11 +53,7 @@ func (a Answer) WriteVerdict(page display.Page, limit int) {
 	if len(first) > 0 {
 		page.Paragraph()
 	}
-	if a.State == Problem {
-		WriteCauses(page, Problem, first)
-	} else {
-		WriteCauses(page, Warning, first)
-	}
+	WriteCauses(page, a.State, first) // Unknown has the color of a warning
 
 	if len(others) > 0 {
 		page.Paragraph()
@@ -77,17 +73,19 @@ func (a Answer) Advised() []Finding {
 
 func (a Answer) headline() string {
 	subject := a.Chain.Subject
-	count := len(a.RootCauses)
+	count := len(slices.DeleteFunc(slices.Clone(a.RootCauses), func(cause Finding) bool { return cause.InProgress }))
 
 	switch {
 	case a.State == OK:
 		return "No problem found in " + subject + "."
-	case a.Chain.settingUp:
+	case a.Chain.settingUp && !slices.ContainsFunc(a.RootCauses, func(cause Finding) bool { return cause.State == Problem }):
 		return subject + " is not ready yet."
 	case a.State == Unknown && count == 0:
 		return subject + " could not be checked completely."
 	case a.State == Unknown:
 		return subject + " has " + counted(count, "warning") + ", and could not be checked completely."
+	case count == 0:
+		return subject + " has work in progress."
 	case a.State == Warning:
 		return subject + " has " + counted(count, "warning") + "."
 	}
@@ -119,12 +117,15 @@ func WriteCauses(page display.Page, state State, causes []Finding) {
 		group := slices.DeleteFunc(slices.Clone(causes[i:]), func(other Finding) bool { return !sharesRemedy(other) })
 		for _, cause := range group {
 			// Without a remedy, the user needs the operator's code to look the cause up.
+			label := "Cause:"
 			statement := cause.statement()
-			if len(cause.Steps) == 0 {
+			if cause.InProgress {
+				label = "Now:"
+			} else if len(cause.Steps) == 0 {
 				statement = cause.statementWithReason()
 			}
 
-			body := page.Labeled(state.severity(), "Cause:", labelColumns)
+			body := page.Labeled(state.severity(), label, labelColumns)
 			body.Marked(display.Strong, statement)
 			writeEffects(body, cause.Affects, written)
 		}

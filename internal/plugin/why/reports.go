@@ -2,48 +2,27 @@ package why
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/util/duration"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/access"
-	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
-	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-// This file turns the operator's reports into findings. A report is an entry of status.problems of a CephCluster.
-
-// reportsOf returns the problems of a cluster's components, in the order in which those start, and then those of its conditions.
-// It leaves out the settings without effect, which say nothing about the cluster's health.
-func reportsOf(cl *cephv1.CephCluster) []cephv1.Problem {
-	leftOut := []string{names.ConditionCephxKeysRotated, names.ConditionSettingsIgnored, names.ConditionOSDSettingsPending,
-		names.ConditionProgressing, names.ConditionStopped, names.ConditionNodeMaintenance}
-	problems := slices.DeleteFunc(kube.Problems(cl), func(p cephv1.Problem) bool { return slices.Contains(leftOut, p.Type) })
-
-	position := func(p cephv1.Problem) int { return slices.Index(append(names.Components(), p.Type), p.Type) }
-	slices.SortStableFunc(problems, func(a, b cephv1.Problem) int { return position(a) - position(b) })
-	return problems
-}
-
-// findReport returns the main problem of a component or condition, or nil. The cluster may be nil.
-func findReport(cl *cephv1.CephCluster, source string) *cephv1.Problem {
-	if cl == nil {
-		return nil
-	}
-	if problems := plugin.ProblemsOf(cl, source); len(problems) > 0 {
-		return &problems[0]
-	}
-	return nil
-}
+// This file links the operator's reports, which are the entries of status.problems, into the chain:
+//
+//   - A report that has established its cause is that cause, also for the daemon that it is about.
+//   - Any other report leads to the daemons, pools or disks that explain it.
+//   - A report that Ceph's present state refutes is dropped.
 
 // componentSubjects names what each of the operator's components looks after, because users do not know the components.
 // The reports of the others, and all conditions, are about the CephCluster itself.
@@ -63,231 +42,203 @@ var componentSubjects = map[string]string{
 	names.ComponentCephx:        "cephx keys",
 }
 
-// needsNoHelp reports whether the cluster has been ready before, and needs nobody's help now. Work that is unfinished is then
-// only a warning.
-func needsNoHelp(cl *cephv1.CephCluster) bool {
-	return cl.Status.ObservedGeneration > 0 && findReport(cl, names.ConditionDegraded) == nil
+// reportFilter selects reports.
+type reportFilter func(cephv1.Problem) bool
+
+func ofType(types ...string) reportFilter {
+	return func(r cephv1.Problem) bool { return slices.Contains(types, r.Type) }
 }
 
-// reportedProblem states one of the operator's reports as a problem.
-func reportedProblem(cl *cephv1.CephCluster, report cephv1.Problem) *Finding {
-	f := newFinding(cmp.Or(componentSubjects[report.Type], kit.Name(cl)))
-	f.setFromOperator(Problem, report).withReason(cmp.Or(report.Reason, report.Type))
-	f.effect = effectOfReport(report)
+func about(subjects ...string) reportFilter {
+	return func(r cephv1.Problem) bool { return slices.Contains(subjects, r.Subject) }
+}
 
-	// Each problem is one cause. A repair of the mons is the exception: it pauses every component, and their reports are
-	// merged.
-	f.causeKey = "report " + report.Type + " " + f.Message
-	if report.Reason == access.ReasonMonRepair {
-		f.Subject = kit.Name(cl)
-		f.causeKey = "report " + report.Reason
+func isOutage(r cephv1.Problem) bool { return r.Severity == cephv1.Outage }
+
+// isSummary matches the reports of the conditions that sum up the others.
+var isSummary = ofType(names.ConditionReady, names.ConditionDegraded)
+
+// onlyDown lists the reasons that say that a daemon is down, but not why. Its pod, its log and its node say that.
+var onlyDown = []string{
+	"OSDDown", "MonOutOfQuorum", "NoQuorum", diagnose.ReasonPodNotRunning, rollout.ReasonNotRecovered, rollout.ReasonDown, rollout.ReasonCordoned,
+}
+
+// hasCause reports whether the operator has established the cause of a problem, and knows what a person must do. A closed
+// disruption budget is never a cause: it follows from one.
+func hasCause(r cephv1.Problem) bool {
+	hasRemedy := len(r.Remedy) > 0 || r.Reason == kit.ReasonInvalidSpec
+	return r.NeedsPerson() && hasRemedy && !slices.Contains(onlyDown, r.Reason) && r.Type != names.ComponentDisruption
+}
+
+// reports returns the reports of a cluster that match all filters, unless Ceph refutes them. Those of the components come first, in
+// the order in which the components start.
+func (q *inquiry) reports(namespace string, filters ...reportFilter) []cephv1.Problem {
+	reports := slices.Clone(q.memoized("reports "+namespace, func() []cephv1.Problem {
+		cl := q.cephCluster(namespace)
+		if cl == nil {
+			return nil
+		}
+
+		all := kube.Problems(cl)
+		position := func(r cephv1.Problem) int { return slices.Index(append(names.Components(), r.Type), r.Type) }
+		slices.SortStableFunc(all, func(a, b cephv1.Problem) int { return position(a) - position(b) })
+		return all
+	}))
+
+	for _, matches := range filters {
+		reports = slices.DeleteFunc(reports, func(r cephv1.Problem) bool { return !matches(r) })
+	}
+	return slices.DeleteFunc(reports, func(r cephv1.Problem) bool { return q.isRefuted(namespace, r) })
+}
+
+// hasReport reports whether any report of a cluster matches all filters.
+func (q *inquiry) hasReport(namespace string, filters ...reportFilter) bool {
+	return len(q.reports(namespace, filters...)) > 0
+}
+
+// reported states the matching reports of a cluster, without their causes.
+func (q *inquiry) reported(namespace string, filters ...reportFilter) (findings []*Finding) {
+	for _, r := range q.reports(namespace, filters...) {
+		findings = append(findings, q.reportFinding(q.cephCluster(namespace), r))
+	}
+	return findings
+}
+
+// explained is like reported, with the causes.
+func (q *inquiry) explained(namespace string, filters ...reportFilter) (findings []*Finding) {
+	for _, r := range q.reports(namespace, filters...) {
+		findings = append(findings, q.explainReport(q.cephCluster(namespace), r))
+	}
+	return findings
+}
+
+// isRefuted reports whether Ceph's present state contradicts a report, which the operator may have written a minute ago.
+func (q *inquiry) isRefuted(namespace string, r cephv1.Problem) bool {
+	if !hasAnswered(q.cephCluster(namespace)) || q.ceph(namespace).failure != nil {
+		return false
+	}
+
+	inCeph := q.ceph(namespace)
+	osds := inCeph.status.OSDMap
+	allServe := inCeph.status.PGMap.AllClean() && osds.NumUp == osds.NumOSDs
+	return map[string]bool{
+		"NoQuorum":            true,
+		"MonOutOfQuorum":      slices.Contains(inCeph.status.QuorumNames, strings.TrimPrefix(r.Subject, "mon.")),
+		"CephHealthError":     inCeph.status.Health.Status != status.HealthErr,
+		"NoOSDs":              osds.NumOSDs > 0,
+		"OSDsNotUp":           osds.NumUp > 0,
+		"OSDDown":             inCeph.nodeByName[r.Subject].Status == "up",
+		budget.ReasonNotClean: allServe,
+		budget.ReasonOSD:      allServe && !r.NeedsPerson(), // ok-to-stop can also refuse for good, as for a pool's min_size
+	}[r.Reason]
+}
+
+// setFromReport takes the state, the message and the remedy from a problem that the operator reports in the status of obj.
+func (q *inquiry) setFromReport(f *Finding, obj client.Object, r cephv1.Problem) *Finding {
+	state := Problem
+	if r.Severity == cephv1.Warning {
+		state = Warning
+	}
+	f.is(state, "%s", r.Statement()).withReason(cmp.Or(r.Reason, r.Type)).suggest(r.Remedy)
+	f.InProgress = plugin.InProgress(r, q.Now())
+	f.needsPerson = r.NeedsPerson()
+	f.startsDaemons = f.InProgress && r.Type != names.ComponentDisruption && !slices.Contains(onlyDown, r.Reason)
+	f.daemon = r.Subject
+
+	// A field can also be refused because an administrator has not allowed it. The message then names that setting.
+	if r.Reason == kit.ReasonInvalidSpec {
+		f.suggest(editSpec("change what the cause names; if that is this resource's field, correct it", obj))
+	}
+	return f
+}
+
+// reportFinding states one report of a cluster, without its causes.
+func (q *inquiry) reportFinding(cl *cephv1.CephCluster, r cephv1.Problem) *Finding {
+	f := q.setFromReport(newFinding(cmp.Or(componentSubjects[r.Type], kit.Name(cl))), cl, r)
+	f.effect = effectOfReport(r)
+	f.causeKey = "report " + r.Reason + " " + r.Message // several components can report one thing, such as a repair of the mons
+
+	// Routine work in a cluster that is otherwise sound holds nothing up, and neither do the daemons for monitoring.
+	isSound := cl.Status.ObservedGeneration > 0 && !cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionDegraded)
+	if (f.InProgress && isSound) || r.Type == names.ComponentNodeDaemons {
+		f.State = Warning
 	}
 	return f
 }
 
 // effectOfReport says how a report appears among the effects of its cause.
-func effectOfReport(report cephv1.Problem) effect {
+func effectOfReport(r cephv1.Problem) effect {
 	switch {
-	case slices.Contains([]string{names.ConditionOSDsUp, names.ConditionOSDReplacement, names.ConditionOSDRemoval}, report.Type):
-		return effect{hidden: true} // the OSDs are listed themselves
-	case report.Type == names.ConditionReady, report.Type == names.ConditionDegraded:
-		return effect{hidden: true} // they quote their cause
-	case report.Reason == rollout.ReasonOrder:
+	case isSummary(r), ofType(names.ConditionOSDsUp, names.ConditionOSDReplacement, names.ConditionOSDRemoval, names.ComponentDisruption)(r):
+		return effect{hidden: true} // they retell their cause, or name OSDs that are listed themselves
+	case r.Reason == rollout.ReasonOrder:
 		return effect{message: "not upgraded yet"}
-	case report.Reason == rollout.ReasonNotRecovered:
-		return effect{message: "their update has stopped, because " + report.Subject + " has not come back from it"}
-	case report.Reason == "MonOutOfQuorum":
-		return effect{message: report.Message, supersedesPrefix: "mon."}
-	case report.Type == names.ComponentDisruption:
-		return effect{message: "no OSD may be evicted"} // the message would retell the cause
+	case r.Reason == rollout.ReasonNotRecovered:
+		// The daemon's pod says what fails, and only the report knows that an edit has caused it.
+		return effect{message: "their update has stopped, because " + r.Subject + " has not come back from it", tip: r.Remedy}
+	case r.Reason == "MonOutOfQuorum":
+		return effect{message: r.Message, supersedesPrefix: "mon."}
 	}
-	return effect{message: report.Message}
+	return effect{}
 }
 
-// reportFinding states one of the operator's reports, without its causes. Unlike reportedProblem, it makes a warning of a
-// report that does no harm, and adds the remedies that the operator does not give.
-func reportFinding(cl *cephv1.CephCluster, report cephv1.Problem) *Finding {
-	f := reportedProblem(cl, report)
-
-	waiting := report.Severity == cephv1.Waiting && report.Reason != kit.ReasonInvalidSpec
-	stopsNothing := report.Type == names.ComponentNodeDaemons || report.Type == names.ConditionCephReleaseOld || report.Severity == cephv1.Warning
-	if (waiting && needsNoHelp(cl)) || stopsNothing {
-		f.State = Warning
-	}
-
-	switch {
-	case report.Type == names.ConditionCephReleaseOld && cl.Spec.IsExternal():
-		f.replaceRemedy(askProvider)
-	case report.Type == names.ConditionCephReleaseOld:
-		f.suggest(advice.Do("change the image").Guide("operations/upgrading.md"))
-	case report.Reason == kit.ReasonInvalidSpec:
-		f.State = Problem
-		f.suggest(editSpec("correct that field", cl))
-	case report.Reason == rollout.ReasonRestarting:
-		f.suggest(advice.Do("wait while the operator restarts them; to follow that").Plugin(cl.Namespace, "status --watch"))
-	}
-	return f
-}
-
-// explainReport explains one of the operator's reports, with the daemons, disks or other reports that cause it.
+// explainReport explains one report of a cluster, with the daemons, disks or other reports that cause it.
 func (q *inquiry) explainReport(cl *cephv1.CephCluster, r cephv1.Problem) *Finding {
-	f := reportFinding(cl, r)
+	f := q.reportFinding(cl, r)
 	namespace := cl.Namespace
 
-	// The cases for a reason come first, because they are more specific than those for a source.
+	// The cases for a reason come before those for a type, because they are more specific.
 	switch {
+	case r.Type == names.ConditionOSDReplacement, r.Type == names.ConditionOSDRemoval:
+		f.needs(q.replacements(cl, func(f *Finding) *Finding { return f })...)
+	case hasCause(r), r.Type == names.ComponentNodeDaemons:
+		return f
 	case r.Reason == "NoOSDs":
 		f.needs(q.unusedSelectedDisks(namespace)...)
 		if len(f.DependsOn) == 0 {
 			f.needs(q.nodesWithoutDisks(namespace)...)
 		}
-	case saysMoreThanThePod(r.Reason):
-		return f
-	case r.Reason == rollout.ReasonNotRecovered:
-		// The daemon's pod says what fails, and only the report knows that an edit has caused it.
-		f.effect.tip = f.Steps
-		if kind, id, _ := strings.Cut(r.Subject, "."); slices.Contains(daemonTypes(), kind) {
-			f.needs(q.daemon(namespace, kind, id).nilIfOK())
-		}
 	case r.Reason == rollout.ReasonOrder:
-		f.needs(asCausesOf(f.State, q.earlierRollouts(cl, r.Type))...)
-	case r.Type == names.ComponentMon:
-		f.needs(q.downDaemons(namespace, "mon")...)
-	case r.Type == names.ComponentMgr, r.Type == names.ConditionMgrUnschedulable:
+		earlier := rolloutOrder[:max(slices.Index(rolloutOrder, r.Type), 0)]
+		f.needs(asCausesOf(f.State, q.explained(namespace, ofType(earlier...)))...)
+	case slices.Contains(rolloutOrder, r.Type): // these components are named like their daemons
+		f.needs(q.downDaemons(namespace, r.Type)...)
+	case r.Type == names.ConditionMgrUnschedulable:
 		f.needs(q.downDaemons(namespace, "mgr")...)
-	case r.Type == names.ComponentOSD, r.Type == names.ConditionOSDsUp:
+	case r.Type == names.ConditionOSDsUp:
 		f.needs(q.downDaemons(namespace, "osd")...)
 	case r.Type == names.ComponentDisruption:
-		f.needs(q.causesOfClosedBudget(cl, r, f.State)...)
-	case r.Type == names.ConditionOSDReplacement, r.Type == names.ConditionOSDRemoval:
-		f.needs(q.replacements(cl, func(f *Finding) *Finding { return f })...)
-	case r.Reason == "PodNotRunning" && r.Type != names.ComponentNodeDaemons:
+		f.needs(q.causesOfClosedBudget(namespace, r, f.State)...)
+	case r.Reason == diagnose.ReasonPodNotRunning:
 		f.needs(q.deniedDaemons(f, namespace)...).needs(q.troubledDaemons(f, namespace)...)
 	}
 	return f
 }
 
-// saysMoreThanThePod reports whether a report with this reason explains a daemon that does not run better than its pod's
-// status and log do.
-func saysMoreThanThePod(reason string) bool {
-	return strings.HasPrefix(reason, "MonStore") ||
-		slices.Contains([]string{kit.ReasonInvalidSpec, access.ReasonMonRepair, "MonAddressChanged", "OSDDestroyed", "OSDPurged"}, reason)
-}
-
-// reportedCause returns the report that explains why a daemon does not run better than its pod can, or nil.
-func (q *inquiry) reportedCause(namespace, daemon string) *Finding {
-	cl := q.cephCluster(namespace)
-	if cl == nil {
-		return nil
-	}
-
-	for _, r := range reportsOf(cl) {
-		if r.Subject == daemon && saysMoreThanThePod(r.Reason) {
-			return reportedProblem(cl, r)
-		}
-	}
-	return nil
-}
-
-// monRepair returns the operator's report that the mons are being repaired, or nil. They are then stopped on purpose.
-func (q *inquiry) monRepair(namespace string) *Finding {
-	cl := q.cephCluster(namespace)
-	if cl == nil {
-		return nil
-	}
-
-	for _, r := range reportsOf(cl) {
-		if r.Reason == access.ReasonMonRepair {
-			return reportedProblem(cl, r)
-		}
-	}
-	return nil
-}
-
 // rolloutOrder has the components that restart daemons, in the order of an upgrade.
 var rolloutOrder = []string{names.ComponentMon, names.ComponentMgr, names.ComponentOSD}
 
-// earlierRollouts explains the unfinished components whose daemons are upgraded before those of a component.
-func (q *inquiry) earlierRollouts(cl *cephv1.CephCluster, component string) (findings []*Finding) {
-	for _, earlier := range rolloutOrder {
-		if earlier == component {
-			break
-		}
-		if r := findReport(cl, earlier); r != nil {
-			findings = append(findings, q.explainReport(cl, *r))
-		}
-	}
-	return findings
-}
-
 // causesOfClosedBudget explains why the disruption budget lets no OSD stop. state is that of the budget's report.
-func (q *inquiry) causesOfClosedBudget(cl *cephv1.CephCluster, r cephv1.Problem, state State) (causes []*Finding) {
+func (q *inquiry) causesOfClosedBudget(namespace string, r cephv1.Problem, state State) (causes []*Finding) {
 	// A lost key keeps the budget closed, even after the OSDs that are down have returned.
-	if keys := findReport(cl, names.ComponentEncryption); keys != nil && r.Reason == budget.ReasonKey {
-		return asCausesOf(state, []*Finding{q.explainReport(cl, *keys)})
+	if r.Reason == budget.ReasonKey {
+		return asCausesOf(state, q.explained(namespace, ofType(names.ComponentEncryption)))
 	}
-	if down := q.downDaemons(cl.Namespace, "osd"); len(down) > 0 {
+	if down := q.downDaemons(namespace, "osd"); len(down) > 0 {
 		return down
 	}
 
 	switch r.Reason {
 	case budget.ReasonOSD, budget.ReasonNotClean:
-		causes = q.uncleanPools(cl.Namespace)
+		causes = q.uncleanPools(namespace)
 	case budget.ReasonCheckFailed:
-		if mgr := q.mgrProblem(cl.Namespace); mgr != nil {
-			causes = append(causes, mgr)
-		}
+		return []*Finding{q.mgrProblem(namespace)}
 	case budget.ReasonHeld:
-		holding := []string{rollout.ReasonRestarting, rollout.ReasonNotRecovered}
-		for _, component := range rolloutOrder {
-			if holder := findReport(cl, component); holder != nil && slices.Contains(holding, holder.Reason) {
-				causes = append(causes, q.explainReport(cl, *holder))
-			}
-		}
+		causes = q.explained(namespace, ofType(rolloutOrder...), withReasons(rollout.ReasonRestarting, rollout.ReasonNotRecovered))
 	}
 	return asCausesOf(state, causes)
 }
 
-// replacements explains the replacements, removals and migrations of a cluster. adjust is applied to each finding, for
-// example to make a warning of it.
-func (q *inquiry) replacements(cl *cephv1.CephCluster, adjust func(*Finding) *Finding) []*Finding {
-	return explainFew(plugin.ReplacementsOf(cl), func(r cephv1.OSDReplacement) *Finding { return adjust(q.replacement(cl.Namespace, r)) })
-}
-
-// phaseWords describes the phases in which an operation is not simply under way.
-var phaseWords = map[cephv1.OSDReplacementPhase]string{
-	cephv1.OSDReplacementAccepted:     "is waiting",
-	cephv1.OSDReplacementReadyForSwap: "is waiting",
-	cephv1.OSDReplacementCancelling:   "is being cancelled",
-	cephv1.OSDReplacementAbandoning:   "is being abandoned",
-	cephv1.OSDReplacementRefused:      "is refused",
-}
-
-// replacement explains an OSD that is being replaced, removed or migrated.
-func (q *inquiry) replacement(namespace string, entry cephv1.OSDReplacement) *Finding {
-	f := newFinding(fmt.Sprint("osd.", entry.ID))
-	if entry.Node != "" {
-		f.title = f.Subject + " on node " + entry.Node
-	}
-
-	operation := osdspec.Operation(entry.Operation)
-	progress := cmp.Or(phaseWords[entry.Phase], "is under way")
-	if !entry.Since.IsZero() {
-		progress += " (for " + duration.HumanDuration(q.Now().Sub(entry.Since.Time)) + ")"
-	}
-	if entry.Progress != "" {
-		progress += ", " + entry.Progress
-	}
-
-	f.is(Problem, "its %s %s: %s", operation.Noun(), progress, entry.WaitingFor).withReason(string(entry.Phase))
-
-	// The operator's remedy comes first, because it knows more.
-	f.suggest(entry.Remedy)
-	switch {
-	case entry.Phase == cephv1.OSDReplacementRefused:
-		return f.suggest(advice.Do("withdraw the request").Plugin(namespace, "osd %s cancel %d", operation.Verb(), entry.ID))
-	case entry.Reason == "AwaitingSwap":
-		return f.suggest(advice.Do("insert the blank disk, and the rebuild starts by itself"))
-	}
-	return f.suggest(advice.Do("once that is over, the operator continues by itself"))
+func withReasons(reasons ...string) reportFilter {
+	return func(r cephv1.Problem) bool { return slices.Contains(reasons, r.Reason) }
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -65,8 +66,20 @@ func (q *inquiry) markIfUnreconciled(f *Finding, obj client.Object) bool {
 		remedy = advice.Do("set enableBucketClaims in the chart rook-ceph or apply bucket-claims.yaml from the release's manifests, " +
 			"and check that the StorageClass's provisioner is <cluster namespace>." + names.BucketProvisioner)
 	}
+	f.InProgress = q.Now().Sub(lastEdit(obj)) < usualDelay
 	f.is(Problem, "the operator has not reconciled it").suggest(remedy).needs(q.operator(q.clusterNamespaceFor(obj.GetNamespace())))
 	return true
+}
+
+// lastEdit returns when an object was created, or last changed outside its status.
+func lastEdit(obj client.Object) time.Time {
+	last := obj.GetCreationTimestamp().Time
+	for _, entry := range obj.GetManagedFields() {
+		if entry.Subresource == "" && entry.Time != nil && entry.Time.After(last) {
+			last = entry.Time.Time
+		}
+	}
+	return last
 }
 
 // markIfWrongNamespace makes f a problem and returns true if a new object looks for its CephCluster in the wrong namespace. expectedIn
@@ -84,6 +97,7 @@ func (q *inquiry) markIfWrongNamespace(f *Finding, obj *unstructured.Unstructure
 
 	f.is(Problem, "looks for its CephCluster in namespace %s, but that is in %s", expectedIn, cluster)
 	f.DependsOn = nil
+	f.InProgress = false
 	f.replaceRemedy(advice.Do("delete it, and create it in namespace %s", cluster))
 	field := map[string]string{"CephObjectStoreUser": "clusterNamespace", "CephBucketTopic": "objectStoreNamespace"}[obj.GetKind()]
 	if field != "" {
@@ -118,12 +132,7 @@ func (q *inquiry) missingOSDs(namespace string) []*Finding {
 	}
 
 	found = append(found, q.operator(namespace).nilIfOK())
-	for _, component := range []string{names.ComponentProvisioning, names.ComponentOSD} {
-		if r := findReport(cl, component); r != nil {
-			found = append(found, q.explainReport(cl, *r))
-		}
-	}
-	return found
+	return append(found, q.explained(namespace, ofType(names.ComponentProvisioning, names.ComponentOSD))...)
 }
 
 // resource explains an object of one of the operator's kinds, other than CephCluster.
@@ -162,33 +171,45 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	}
 	if unreconciled && obj.GetDeletionTimestamp() != nil {
 		f.Message = "is being deleted, and " + f.Message
+		f.InProgress = false
 		f.replaceRemedy(kit.UndoDeletion(obj, gvk, f.Steps))
 	}
 
-	if !unreconciled {
-		// The cases that return have found the cause in the spec or in the cluster. The resource's pools and pods would only
-		// repeat it.
-		switch {
-		case state == nil || state.Status == metav1.ConditionUnknown:
-			f.is(Unknown, "the operator has not reported whether it is ready")
-		case !names.IsProblem(state.Type, state.Status):
-			f.is(OK, "ready")
-		case state.Reason == kit.ReasonInvalidSpec:
-			return f.invalidSpec(obj, plugin.ProblemsOf(obj, state.Type)[0])
-		case state.Reason == "WaitingForOSDs" && q.cephCluster(clusterNamespace) != nil:
-			return f.setFromOperator(Problem, plugin.ProblemsOf(obj, state.Type)[0]).needs(q.missingOSDs(clusterNamespace)...)
-		case awaitsCluster(state.Reason) && len(offline) == 0 && q.cephCluster(clusterNamespace) != nil:
-			return f.setFromOperator(Problem, plugin.ProblemsOf(obj, state.Type)[0]).needs(q.cluster(clusterNamespace))
-		case state.Type == names.ConditionDeletionIsBlocked:
-			f = blockedDeletion(obj).needs(f.DependsOn...)
-		default:
-			f.setFromOperator(Problem, plugin.ProblemsOf(obj, state.Type)[0])
-		}
+	var main cephv1.Problem
+	problems := kube.Problems(obj)
+	switch outage := slices.IndexFunc(problems, isOutage); {
+	case unreconciled:
+	case outage >= 0:
+		main = problems[outage]
+		q.setFromReport(f, obj, main)
+	case state == nil || state.Status == metav1.ConditionUnknown:
+		f.is(Unknown, "the operator has not reported whether it is ready")
+	case !names.IsProblem(state.Type, state.Status):
+		f.is(OK, "ready")
+	case state.Type == names.ConditionDeletionIsBlocked:
+		f = blockedDeletion(obj).needs(f.DependsOn...)
+	default:
+		main = kube.ProblemsOf(obj, state.Type)[0]
+		q.setFromReport(f, obj, main)
+	}
+
+	// If the cause is in the spec or in the cluster, the resource's pools and pods would only repeat it.
+	hasCluster := q.cephCluster(clusterNamespace) != nil
+	switch {
+	case main.Reason == kit.ReasonInvalidSpec:
+		return f
+	case main.Reason == "WaitingForOSDs" && hasCluster:
+		// A resource notices the first OSDs some seconds after its cluster has become ready.
+		ready := plugin.ConditionOf(q.cephCluster(clusterNamespace), names.ConditionReady)
+		f.InProgress = f.InProgress || q.Now().Sub(ready.LastTransitionTime.Time) < usualDelay
+		return f.needs(q.missingOSDs(clusterNamespace)...)
+	case awaitsCluster(main.Reason) && len(offline) == 0 && hasCluster:
+		return f.needs(q.cluster(clusterNamespace))
 	}
 
 	// The operator no longer updates the other conditions of a resource that is being deleted.
 	if obj.GetDeletionTimestamp() == nil {
-		f.needs(q.otherConditions(obj, clusterNamespace, f.State)...)
+		f.needs(q.otherProblems(obj, clusterNamespace, main)...)
 	}
 
 	// Add the resources that the spec refers to.
@@ -205,7 +226,8 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		}
 	}
 
-	// Add the pools and pods that the resource consists of.
+	// Add the pools and pods that the resource consists of. Its daemons and their health checks are collected in daemons.
+	daemons := &Finding{State: f.State}
 	switch kind {
 	case "ObjectBucketClaim":
 		f.needs(q.sourceOfBucket(client.ObjectKeyFromObject(obj), field("spec.storageClassName")))
@@ -215,42 +237,47 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	case "CephBlockPool":
 		f.needs(q.pools(clusterNamespace, poolFilterFor(obj))...)
 	case "CephFilesystem":
-		q.withDeployments(f, obj).needs(q.pools(clusterNamespace, poolFilterFor(obj))...)
-		q.withFilesystemChecks(f, clusterNamespace, name)
+		f.needs(q.pools(clusterNamespace, poolFilterFor(obj))...)
+		checks := q.withFilesystemChecks(newFinding(""), clusterNamespace, name)
+		q.withDeployments(daemons, obj).needs(checks.DependsOn...)
 	case "CephObjectStore", "CephObjectZone":
-		q.withDeployments(f, obj).needs(q.pools(clusterNamespace, poolFilterFor(obj))...)
+		f.needs(q.pools(clusterNamespace, poolFilterFor(obj))...)
+		q.withDeployments(daemons, obj)
 	case "Driver":
 		nodePlugins := q.troubledPods(f, client.InNamespace(namespace), client.MatchingLabels{"app": name + "-nodeplugin"})
-		q.withDeployments(f, obj).needs(nodePlugins...)
+		q.withDeployments(daemons, obj).needs(nodePlugins...)
 	default:
 		if kind == "CephCOSIDriver" || names.DaemonOfOwner(kind).Type != "" {
-			q.withDeployments(f, obj)
+			q.withDeployments(daemons, obj)
 		}
 	}
 
 	// Add Ceph's health checks about the resource's daemons or, if Ceph does not answer, that failure.
-	if subject, ok := clientSubject(kind, name); ok && q.cephCluster(clusterNamespace) != nil {
-		q.withChecks(f, clusterNamespace, subject)
-		if kind == "CephObjectStore" {
+	if subject, ok := clientSubject(kind, name); ok && hasCluster {
+		q.withChecks(daemons, clusterNamespace, subject)
+		if kind == "CephObjectStore" && f.State == OK {
 			f.needs(q.defectsOf(clusterNamespace, release.S3)...)
 		}
 		if failure := q.ceph(clusterNamespace).failure; !slices.Contains(f.DependsOn, failure) {
 			f.needs(failure)
 		}
 	}
-	return f
+
+	// The operator's cause of an outage is the one cause, unless a log says more.
+	f.outage = isOutage(main) && hasCause(main) && !daemons.contains(func(d *Finding) bool { return d.causeFromLog })
+	if f.outage {
+		f.symptoms = daemons.DependsOn
+		return f
+	}
+	return f.needs(daemons.DependsOn...)
 }
 
-// invalidSpec sets the verdict on a resource whose spec the operator refuses.
-func (f *Finding) invalidSpec(obj client.Object, problem cephv1.Problem) *Finding {
-	// A field can also be refused because an administrator has not allowed it. The message then names that setting.
-	return f.is(Problem, "%s", problem.Statement()).suggest(problem.Remedy).
-		suggest(editSpec("change what the cause names; if that is this resource's field, correct it", obj))
-}
-
-// conditionFinding warns of a problem that a condition of a resource reports.
-func conditionFinding(obj client.Object, problem cephv1.Problem) *Finding {
-	f := newFinding(kit.Name(obj)).is(Warning, "%s: %s", problem.Type, problem.Statement()).suggest(problem.Remedy)
+// conditionFinding states a problem that a resource reports besides its main one. It is a warning, because the resource
+// keeps working.
+func (q *inquiry) conditionFinding(obj client.Object, problem cephv1.Problem) *Finding {
+	f := q.setFromReport(newFinding(kit.Name(obj)), obj, problem)
+	f.is(Warning, "%s: %s", problem.Type, f.Message)
+	f.Reason = "" // the message has the type
 
 	// One reason covers several faults. So two resources are merged only if they also have the same remedy or, without one,
 	// the same message.
@@ -258,30 +285,26 @@ func conditionFinding(obj client.Object, problem cephv1.Problem) *Finding {
 	return f
 }
 
-// expiringCertificate returns a warning for an object's certificate that expires soon, or a problem for one that has expired.
-func expiringCertificate(obj client.Object, problem cephv1.Problem) *Finding {
-	state := Warning
-	if problem.Reason == certificate.ReasonExpired {
-		state = Problem
-	}
-	return newFinding("certificate of "+kit.Name(obj)).is(state, "%s", problem.Statement()).suggest(problem.Remedy)
-}
-
-// otherConditions explains the conditions of a resource that are problems, apart from those that decide its own state.
-func (q *inquiry) otherConditions(obj *unstructured.Unstructured, clusterNamespace string, own State) (findings []*Finding) {
-	for _, condition := range kube.Problems(obj) {
-		if condition.Type == names.ConditionReady || condition.Type == names.ConditionDeletionIsBlocked {
+// otherProblems explains the problems of a resource apart from main, which decides its own state and may be the zero value.
+func (q *inquiry) otherProblems(obj *unstructured.Unstructured, clusterNamespace string, main cephv1.Problem) (findings []*Finding) {
+	for _, problem := range kube.Problems(obj) {
+		// A further problem of Ready counts only if it needs a person. It is then a fault of its own.
+		isOfReady := problem.Type == names.ConditionReady
+		isFurtherFault := main.Type != "" && problem.NeedsPerson()
+		if problem.Message == main.Message || (isOfReady && !isFurtherFault) {
 			continue
 		}
+		f := q.conditionFinding(obj, problem)
+		f.wasProblem = isOfReady
 
-		f := conditionFinding(obj, condition)
-		switch {
-		case condition.Type == names.ConditionCertificateExpiring && own == OK: // otherwise it would hide the resource's own problem
-			f = expiringCertificate(obj, condition)
-		case condition.Type == names.ConditionSynced && condition.Reason == copies.ReasonMasterUnreachable: // it is why a new user or bucket fails
+		// These leave the resource ready, and are why its clients fail.
+		if main.Type == "" && slices.Contains([]string{copies.ReasonMasterUnreachable, certificate.ReasonExpired}, problem.Reason) {
 			f.State = Problem
-		case condition.Type == names.ConditionRedundancyReduced && q.cephCluster(clusterNamespace) != nil:
-			// Without a shortage, the condition is about the spec, such as a pool that writes with one copy.
+			f.InProgress = false
+		}
+
+		// Without a shortage, the condition is about the spec, such as a pool that writes with one copy.
+		if problem.Type == names.ConditionRedundancyReduced && q.cephCluster(clusterNamespace) != nil {
 			if shortages := q.domainShortages(clusterNamespace, poolFilterFor(obj)); len(shortages) > 0 {
 				f.effect.hidden = true // the pools say the same
 				f.needs(shortages...).needs(q.daemons(clusterNamespace, "osd", q.ceph(clusterNamespace).weightlessOSDs())...)

@@ -237,7 +237,7 @@ func (q *inquiry) setupOfCSI(namespace string) *Finding {
 	if namespace == "" {
 		return nil
 	}
-	if cl := q.cephCluster(namespace); cl.Status.ObservedGeneration == 0 || findReport(cl, names.ComponentCSI) != nil {
+	if cl := q.cephCluster(namespace); cl.Status.ObservedGeneration == 0 || q.hasReport(namespace, ofType(names.ComponentCSI)) {
 		return q.cluster(namespace)
 	}
 	return q.operator(namespace).nilIfOK()

@@ -189,5 +189,5 @@ func shortfall(cl *cephv1.CephCluster, loss survival.Loss) *Finding {
 
 // hasAnswered reports whether the operator has ever reached a cluster's Ceph.
 func hasAnswered(cl *cephv1.CephCluster) bool {
-	return cl.Status.CephStatus != nil && cl.Status.CephStatus.FSID != ""
+	return cl != nil && cl.Status.CephStatus != nil && cl.Status.CephStatus.FSID != ""
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -94,6 +93,7 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 	}
 
 	if f.State == OK {
+		f.needs(asWarnings(q.reported(q.clusterNamespaceFor(q.target.Namespace), about("node/"+name)))...)
 		f.needs(q.runningDaemons(pods.Items)...).needs(q.unreadyPods(pods.Items)...).needs(q.podsAwaiting(f, name)...)
 		return f.needs(q.disksOfNode(name)...).needs(q.driversOfNode(name)...)
 	}
@@ -190,8 +190,8 @@ func (q *inquiry) runningDaemons(pods []corev1.Pod) []*Finding {
 
 // budgetUse returns who holds a cluster's disruption budget and who waits for it, after a colon, or "".
 func (q *inquiry) budgetUse(namespace string) string {
-	if report := findReport(q.cephCluster(namespace), names.ComponentDisruption); report != nil {
-		return ": " + report.Statement()
+	if reports := q.reports(namespace, ofType(names.ComponentDisruption)); len(reports) > 0 {
+		return ": " + reports[0].Statement()
 	}
 	return ""
 }
@@ -217,6 +217,7 @@ func (q *inquiry) pod(p *corev1.Pod) *Finding {
 	f := newFinding("Pod "+p.Namespace+"/"+p.Name).is(OK, "%s", p.Status.Phase)
 	f.title = podTitle(p)
 	f.effect.hidden = isCephDaemon(p) // its daemon or its Deployment says the same
+	f.daemon = p.Labels["ceph_daemon_type"] + "." + p.Labels["ceph_daemon_id"]
 	if p.Status.Phase == corev1.PodSucceeded {
 		return f
 	}
@@ -316,16 +317,22 @@ func (q *inquiry) startingPod(f *Finding, pod *corev1.Pod) {
 	message := plugin.LastWarning(events)
 	v := q.volumeOfPod(pod, message)
 
+	// A probe fails until its container has started up, so that is no failure yet.
+	f.transient = plugin.LastWarning(withoutReason(events, "Unhealthy")) == ""
+	f.InProgress = f.transient && q.Now().Sub(pod.CreationTimestamp.Time) < startTime
+
 	var fallback advice.Remedy
 	switch {
-	case message == "" && q.Now().Sub(pod.CreationTimestamp.Time) < time.Minute:
-		fallback = advice.Do("wait a minute while it starts")
 	case diagnose.Started(pod):
 	// There is no fallback, so that podProblem suggests reading its log.
 	case pod.Spec.NodeName == "":
 		fallback = advice.Do("start the scheduler that the pod names, or remove its schedulingGates")
 	case message == "":
 		fallback = advice.Do("a large image or a mount that hangs is reported only after minutes; if nothing is, restart the kubelet of node {node}")
+	case pod.Labels[names.OSDIDLabel] != "" && len(withReason(events, "FailedAttachVolume", "FailedMapVolume")) > 0:
+		fallback = withCondition("if its volume is gone for good", q.rebuildRemedy(pod))
+	case isCephDaemon(pod):
+	// A daemon is tied to its node or zone, so it could not go to another node.
 	case v.Driver != "":
 		fallback = advice.Do("try another node, by cordoning {node} and deleting the pod").Then("the driver's log has details").
 			Command("kubectl -n {driver namespace} logs -l app={driver}-nodeplugin --all-containers --prefix --tail=50")
@@ -340,7 +347,7 @@ func (q *inquiry) terminatingPod(f *Finding, pod *corev1.Pod) {
 	f.is(Problem, "terminating")
 	switch {
 	case q.Now().Sub(pod.DeletionTimestamp.Time) < usualDelay:
-		f.suggest(advice.Do("wait for the end of its grace period"))
+		f.InProgress = true
 	case len(pod.Finalizers) > 0:
 		f.is(Problem, "terminating, held by %s", kit.Few(pod.Finalizers)).suggest(advice.Do("start the program that has set that finalizer"))
 	default:
@@ -374,13 +381,11 @@ func (q *inquiry) podProblem(f *Finding, pod *corev1.Pod) {
 	if diagnosis.Crashed != "" {
 		q.explainCrash(f, pod, diagnosis)
 	}
-	if id := pod.Labels[names.OSDIDLabel]; id != "" && diagnosis.Crashed != "" {
-		if disk := q.diskOfOSD(pod.Namespace, id); disk != "" {
-			f.title += ", disk with " + disk
-		}
-		if diagnosis.Crashed == "activate" {
-			q.addSpareDisksTip(f, pod.Namespace, func(n nodeDisks) bool { return n.node == pod.Spec.NodeName })
-		}
+	if diagnosis.Crashed == "activate" {
+		q.addSpareDisksTip(f, pod.Namespace, func(n nodeDisks) bool { return n.node == pod.Spec.NodeName })
+	}
+	if id := pod.Labels[names.OSDIDLabel]; id != "" && !f.InProgress {
+		q.withDiskOfOSD(f, pod, id)
 	}
 
 	// Add the pod's node. A pod that is not scheduled has one only if its nodeSelector names a host.
@@ -427,8 +432,8 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 		ready := d.Status.ReadyReplicas
 		outdated := d.Status.Replicas - d.Status.UpdatedReplicas
 
-		// These daemons have findings of their own, which say the same under the name that Ceph uses.
-		f.effect.hidden = slices.Contains([]string{"rook-ceph-mon", "rook-ceph-mgr", "rook-ceph-osd"}, d.Labels["app"])
+		// A daemon has a finding of its own, or that of its resource, which says the same.
+		f.effect.hidden = d.Labels[names.ClusterLabel] != ""
 
 		switch {
 		case !found:
@@ -437,6 +442,7 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 			return q.scaledToZero(f, &d)
 		case d.Status.ObservedGeneration < d.Generation && ready >= want && outdated <= 0:
 			// These counts are those of an earlier spec.
+			f.transient = true
 			return f.is(Warning, "%d of %d pods ready, but Kubernetes has not acted on its latest spec", ready, want).
 				suggest(advice.Do("wait a few seconds; if this lasts, start Kubernetes' controller manager"))
 		case ready >= want && outdated <= 0:
@@ -453,6 +459,7 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 			f.suggest(advice.Do("its rollout is paused").Kubectl(namespace, "rollout resume deployment %s", name))
 		} else {
 			// Explain the newest of the troubled pods, as many as are missing.
+			f.transient = true
 			list := q.podsOf(f, d.Namespace, d.Spec.Selector)
 			list = slices.DeleteFunc(list, func(p *corev1.Pod) bool { return !plugin.PodTroubled(p) && p.DeletionTimestamp == nil })
 			slices.SortFunc(list, func(a, b *corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })

@@ -176,6 +176,14 @@ func Select(ctx context.Context, node Scanner, sel choice.Selection, facts choic
 		verdicts = choice.Choose(observed.Devices, sel, facts)
 	}
 
+	// udev remembers the signature of a disk that has become unreadable, and the read error says more than that.
+	for i, verdict := range verdicts {
+		if err := observed.Unreadable[verdict.Device.Name]; err != nil && (verdict.Reason == wire.HasData || verdict.Reason == wire.NotInspected) {
+			verdicts[i].Reason = wire.NotInspected
+			verdicts[i].Message = "it cannot be read: " + err.Error()
+		}
+	}
+
 	selected := Selected{Observed: observed, Verdicts: verdicts, wipes: inspectUsedDisks(ctx, node, verdicts, observed, facts)}
 
 	// The search is reported only if it has something to say. See Report.Swaps.
