@@ -86,6 +86,11 @@ func TestReportThatCephRefutesIsDropped(t *testing.T) {
 	w := newWorld(t)
 	w.report(cephv1.Problem{Type: names.ComponentDisruption, Reason: budget.ReasonOSD, Severity: cephv1.Waiting, Message: "PGs are not healthy (peering)"})
 	w.report(cephv1.Problem{Type: names.ConditionOSDsUp, Reason: "OSDDown", Severity: cephv1.Blocked, Subject: "osd.1", Message: "osd.1 went down"})
+	w.editStatus(func(s *cephv1.ClusterStatus) {
+		degraded := cephv1.FindCondition(s.Conditions, names.ConditionDegraded)
+		degraded.Status = "True"
+		degraded.Reason = "OSDDown"
+	})
 	w.why("cluster", "ok")
 	w.why("osd.1", "ok")
 

@@ -178,5 +178,5 @@ func TestMDSsOnOneHostAreReported(t *testing.T) {
   spec: {metadataPool: {replicated: {size: 3}}, dataPools: [{replicated: {size: 3}}], metadataServer: {activeCount: 1, activeStandby: true}}}`)
 	w.settle()
 	w.why("cluster", "warning|single fault: I/O stops: if host n1 fails, filesystem files keeps 0 of 2 MDSs * => "+
-		"spread the pods by the label kubernetes.io/hostname, with spec.metadataServer.placement of the CephFilesystem: *")
+		"spread the pods by the label kubernetes.io/hostname, with spec.metadataServer.placement of the CephFilesystem; see *")
 }

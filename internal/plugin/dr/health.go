@@ -239,7 +239,8 @@ func Health(ctx context.Context, p *plugin.Plugin, target plugin.Target) (*Repor
 
 	// Without the operator, the conditions stay as they were however old the copies get.
 	if _, err := p.OperatorPod(ctx, cluster.Namespace); err != nil && !report.isEmpty() {
-		report.Problems = append(report.Problems, drProblem{Name: "operator", Reason: copies.ReasonNotChecked, Message: "the status may be out of date: " + err.Error()})
+		outdated := drProblem{Name: "operator", Reason: copies.ReasonNotChecked, Message: "the status may be out of date: " + err.Error()}
+		report.Problems = append(report.Problems, outdated)
 	}
 
 	report.Healthy, report.Verdict = report.judge()

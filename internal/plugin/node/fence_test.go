@@ -57,7 +57,8 @@ func nodeDeleted(w *plugintest.World) {
 // reported gives n1 an entry with this state in status.lostNodes, and unreported removes it.
 func reported(state cephv1.LostNodeState) change {
 	return func(w *plugintest.World) {
-		mergeStatus(w, w.Cluster, fmt.Sprintf(`{"lostNodes":[{"name":"n1","state":%q,"message":"message","remedy":[{"text":"hint"}],"addresses":["10.0.0.1"]}]}`, state))
+		mergeStatus(w, w.Cluster, fmt.Sprintf(`{"lostNodes":[{"name":"n1","state":%q,"message":"message",
+			"remedy":[{"text":"hint"}],"addresses":["10.0.0.1"]}]}`, state))
 	}
 }
 

@@ -42,7 +42,8 @@ func TestPeeringIsAProblemUnlessRoutine(t *testing.T) {
 func TestStepsOfTheOperatorBecomeTheRemedy(t *testing.T) {
 	const message = "broken (remedy: run this)"
 	const want = "move it: kubectl castellan -n ceph mons move a"
-	got := new(inquiry).setFromReport(newFinding("x"), &cephv1.CephCluster{}, cephv1.Problem{Message: message, Remedy: advice.Do("move it").Plugin("ceph", "mons move a")})
+	problem := cephv1.Problem{Message: message, Remedy: advice.Do("move it").Plugin("ceph", "mons move a")}
+	got := new(inquiry).setFromReport(newFinding("x"), &cephv1.CephCluster{}, problem)
 	if got.Message != message || got.Remedy != want {
 		t.Errorf("the message is %q and the remedy %q, want %q and %q", got.Message, got.Remedy, message, want)
 	}

@@ -91,8 +91,7 @@ var statedElsewhere = ofType(names.ConditionCephxKeysRotated, names.ConditionDel
 
 // repeatsOther reports whether another finding about a cluster says what one of its reports says.
 func (q *inquiry) repeatsOther(cl *cephv1.CephCluster, r cephv1.Problem) bool {
-	sameReason := withReasons(r.Reason)
-	hasOtherType := func(other cephv1.Problem) bool { return other.Type != r.Type }
+	sameReason := matching(q.storedReports(cl.Namespace), withReasons(r.Reason))
 
 	switch {
 	case statedElsewhere(r), awaitsCluster(r.Reason) && !isSummary(r), r.Reason == "ImageNotAccepted", r.Reason == kit.ReasonStalled:
@@ -103,9 +102,9 @@ func (q *inquiry) repeatsOther(cl *cephv1.CephCluster, r cephv1.Problem) bool {
 		return len(cl.Status.LostNodes) > 0
 	case isSummary(r) && !slices.ContainsFunc(cl.Status.Problems, ofType(r.Type)):
 		// Such a summary has no problem of its own, and bears the reason of the first that it sums up.
-		return q.hasReport(cl.Namespace, sameReason, hasOtherType, func(other cephv1.Problem) bool { return other.Type != names.ConditionReady })
+		return slices.ContainsFunc(sameReason, func(other cephv1.Problem) bool { return other.Type != r.Type && other.Type != names.ConditionReady })
 	}
-	return q.hasReport(cl.Namespace, sameReason, ofType(names.ConditionDeletionIsBlocked))
+	return slices.ContainsFunc(sameReason, ofType(names.ConditionDeletionIsBlocked))
 }
 
 // wholeCluster explains a cluster, and adds as warnings its resources that report a problem and its PVCs that are stuck.

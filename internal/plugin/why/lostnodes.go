@@ -120,7 +120,8 @@ func (q *inquiry) attachment(cl *cephv1.CephCluster, pv *corev1.PersistentVolume
 	// Moving a volume that the old node can still write to corrupts it. Where fencing cannot prevent that, the machine must be
 	// off first.
 	if cl.Spec.IsExternal() {
-		f.replaceRemedy(advice.Do("the operator cannot fence for an external cluster: start the machine, or switch it off and then taint it " + corev1.TaintNodeOutOfService))
+		f.replaceRemedy(advice.Do("the operator cannot fence for an external cluster: start the machine, or switch it off and then taint it " +
+			corev1.TaintNodeOutOfService))
 	} else if !plugin.CanFence(pv) {
 		f.replaceRemedy(advice.Do("Ceph cannot fence this volume, so switch the machine off before it moves").Guide("operations/lost-node.md").And(f.Steps))
 	}

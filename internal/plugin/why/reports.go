@@ -55,6 +55,10 @@ func about(subjects ...string) reportFilter {
 
 func isOutage(r cephv1.Problem) bool { return r.Severity == cephv1.Outage }
 
+func withReasons(reasons ...string) reportFilter {
+	return func(r cephv1.Problem) bool { return slices.Contains(reasons, r.Reason) }
+}
+
 // isSummary matches the reports of the conditions that sum up the others.
 var isSummary = ofType(names.ConditionReady, names.ConditionDegraded)
 
@@ -70,25 +74,26 @@ func hasCause(r cephv1.Problem) bool {
 	return r.NeedsPerson() && hasRemedy && !slices.Contains(onlyDown, r.Reason) && r.Type != names.ComponentDisruption
 }
 
-// reports returns the reports of a cluster that match all filters, unless Ceph refutes them. Those of the components come first, in
-// the order in which the components start.
-func (q *inquiry) reports(namespace string, filters ...reportFilter) []cephv1.Problem {
-	reports := slices.Clone(q.memoized("reports "+namespace, func() []cephv1.Problem {
-		cl := q.cephCluster(namespace)
-		if cl == nil {
-			return nil
-		}
+// matching returns the problems that match all filters.
+func matching(problems []cephv1.Problem, filters ...reportFilter) []cephv1.Problem {
+	return slices.DeleteFunc(slices.Clone(problems), func(r cephv1.Problem) bool {
+		return slices.ContainsFunc(filters, func(matches reportFilter) bool { return !matches(r) })
+	})
+}
 
-		all := kube.Problems(cl)
+// storedReports returns all reports of a cluster. Those of the components come first, in the order in which the components start.
+func (q *inquiry) storedReports(namespace string) []cephv1.Problem {
+	return q.memoized("reports "+namespace, func() []cephv1.Problem {
+		all := kube.Problems(cmp.Or(q.cephCluster(namespace), &cephv1.CephCluster{}))
 		position := func(r cephv1.Problem) int { return slices.Index(append(names.Components(), r.Type), r.Type) }
 		slices.SortStableFunc(all, func(a, b cephv1.Problem) int { return position(a) - position(b) })
 		return all
-	}))
+	})
+}
 
-	for _, matches := range filters {
-		reports = slices.DeleteFunc(reports, func(r cephv1.Problem) bool { return !matches(r) })
-	}
-	return slices.DeleteFunc(reports, func(r cephv1.Problem) bool { return q.isRefuted(namespace, r) })
+// reports returns the reports of a cluster that match all filters, unless Ceph refutes them.
+func (q *inquiry) reports(namespace string, filters ...reportFilter) []cephv1.Problem {
+	return slices.DeleteFunc(matching(q.storedReports(namespace), filters...), func(r cephv1.Problem) bool { return q.isRefuted(namespace, r) })
 }
 
 // hasReport reports whether any report of a cluster matches all filters.
@@ -237,8 +242,4 @@ func (q *inquiry) causesOfClosedBudget(namespace string, r cephv1.Problem, state
 		causes = q.explained(namespace, ofType(rolloutOrder...), withReasons(rollout.ReasonRestarting, rollout.ReasonNotRecovered))
 	}
 	return asCausesOf(state, causes)
-}
-
-func withReasons(reasons ...string) reportFilter {
-	return func(r cephv1.Problem) bool { return slices.Contains(reasons, r.Reason) }
 }

@@ -119,7 +119,8 @@ func (q *inquiry) bucketProvisioner(className string) *Finding {
 		return nil
 	}
 	return newFinding("provisioner of StorageClass "+className).is(Problem, "is %s, which does not fit the namespace of the CephCluster", class.Provisioner).
-		suggest(advice.Do("unless the chart rook-ceph sets obcProvisionerNamePrefix, set it to %s in a new StorageClass %s that replaces the present one", usual, className))
+		suggest(advice.Do("unless the chart rook-ceph sets obcProvisionerNamePrefix, set it to %s in a new StorageClass %s that replaces the present one",
+			usual, className))
 }
 
 // missingOSDs explains why a cluster may have fewer OSDs than it should. Once it has some, its other problems are not
@@ -148,18 +149,13 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	field := func(path string) string { return stringField(obj, path) }
 	clusterNamespace := cmp.Or(field("spec.clusterNamespace"), field("spec.objectStoreNamespace"), namespace)
 
-	// For an object whose deletion is blocked, the blocker is what the user asks about, even if the object is still ready.
-	conditions := kube.Conditions(obj)
-	state := meta.FindStatusCondition(conditions, names.ConditionReady)
-	if meta.IsStatusConditionTrue(conditions, names.ConditionDeletionIsBlocked) {
-		state = meta.FindStatusCondition(conditions, names.ConditionDeletionIsBlocked)
-	}
+	problems := kube.Problems(obj)
 
 	// The mgr's volumes module serves all filesystems, so another filesystem that is offline can be why this one's commands
 	// fail.
 	var offline []*Finding
 	usesVolumesModule := kind == "CephFilesystem" || kind == "CephFilesystemSubVolumeGroup"
-	if usesVolumesModule && state != nil && slices.Contains([]string{"CheckFailed", "CephUnreachable"}, state.Reason) {
+	if usesVolumesModule && slices.ContainsFunc(problems, withReasons("CheckFailed", "CephUnreachable")) {
 		offline = q.offlineFilesystems(clusterNamespace, cmp.Or(field("spec.filesystemName"), name))
 	}
 	f.needs(offline...)
@@ -175,22 +171,20 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		f.replaceRemedy(kit.UndoDeletion(obj, gvk, f.Steps))
 	}
 
+	// For an object whose deletion is blocked, the blocker is what the user asks about, even if the object is still ready.
 	var main cephv1.Problem
-	problems := kube.Problems(obj)
-	switch outage := slices.IndexFunc(problems, isOutage); {
+	deciding := slices.Concat(matching(problems, isOutage), matching(problems, ofType(names.ConditionReady)))
+	switch deletion := blockedDeletion(obj); {
 	case unreconciled:
-	case outage >= 0:
-		main = problems[outage]
+	case deletion != nil:
+		f = deletion.needs(f.DependsOn...)
+	case len(deciding) > 0:
+		main = deciding[0]
 		q.setFromReport(f, obj, main)
-	case state == nil || state.Status == metav1.ConditionUnknown:
-		f.is(Unknown, "the operator has not reported whether it is ready")
-	case !names.IsProblem(state.Type, state.Status):
+	case meta.IsStatusConditionTrue(kube.Conditions(obj), names.ConditionReady):
 		f.is(OK, "ready")
-	case state.Type == names.ConditionDeletionIsBlocked:
-		f = blockedDeletion(obj).needs(f.DependsOn...)
 	default:
-		main = kube.ProblemsOf(obj, state.Type)[0]
-		q.setFromReport(f, obj, main)
+		f.is(Unknown, "the operator has not reported whether it is ready")
 	}
 
 	// If the cause is in the spec or in the cluster, the resource's pools and pods would only repeat it.

@@ -73,7 +73,8 @@ func (q *inquiry) contentOfReadySnapshot(snapshot *unstructured.Unstructured) *F
 		return f.is(Problem, "belongs to another VolumeSnapshot, which was created as %s", owner).
 			suggest(advice.Do("keep it, because it has the data of that snapshot, and take a new snapshot"))
 	case !ready:
-		return f.setFromMessage(Problem, "not ready", stringField(content, "status.error.message"), v, advice.Do("take a new snapshot, and keep this one until that is ready"))
+		return f.setFromMessage(Problem, "not ready", stringField(content, "status.error.message"), v,
+			advice.Do("take a new snapshot, and keep this one until that is ready"))
 	case content.GetDeletionTimestamp() != nil:
 		f.is(Warning, "deleted, and goes with its VolumeSnapshot").
 			suggest(advice.Do("if it was deleted by mistake, keep its data").

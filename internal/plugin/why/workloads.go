@@ -277,7 +277,8 @@ func (q *inquiry) readyPod(f *Finding, pod *corev1.Pod) {
 
 	i := slices.IndexFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady })
 	if message := q.currentWarning(f, pod, pod.Status.Conditions[i].LastTransitionTime.Time); message != "" {
-		f.setFromMessage(Warning, "Running, with a current warning", message, q.volumeOfPod(pod, message), advice.Do("if the application has errors, replace the pod"))
+		f.setFromMessage(Warning, "Running, with a current warning", message, q.volumeOfPod(pod, message),
+			advice.Do("if the application has errors, replace the pod"))
 	}
 }
 
