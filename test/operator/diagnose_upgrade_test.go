@@ -161,7 +161,7 @@ spec: {metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}},
 		t.Errorf("the point of no return is not where the plan said: a revert is allowed after each mon: %v", reverts)
 	}
 	w.contains(during.String(), "11 daemon(s) to go", "mds myfs", "0 of 4")
-	w.contains(strings.Join(lines, ""), "why cephfilesystem/NAME")
+	w.contains(strings.Join(lines, ""), "waiting for the daemons of a cephfilesystem")
 	if running := slices.IndexFunc(lines, func(l string) bool { return l == "" }); running < 0 || strings.Join(lines[running:], "") != "" {
 		t.Errorf("the watch ends at step %d of %d, not exactly when the upgrade does", running, len(lines))
 	}
