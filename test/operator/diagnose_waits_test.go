@@ -45,7 +45,7 @@ func TestPlanNamesWaitsThatCannotEnd(t *testing.T) {
 
 	for _, pool := range []string{"vms", "new"} {
 		_, _, text = w.plan("CephBlockPool", pool, `{replicated: {size: 4}}`)
-		w.contains(text, "Pool "+pool+" needs 4 replicas", "never become clean", "set spec.replicated.size to 3")
+		w.contains(text, "pool "+pool+" needs 4 replicas", "never become clean", "set spec.replicated.size to 3")
 	}
 }
 

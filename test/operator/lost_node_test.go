@@ -145,7 +145,7 @@ func TestPortableDaemonsWaitForTheTaint(t *testing.T) {
 			}
 			for _, want := range []string{
 				"mon." + mon.Labels["mon"], "osd." + osd.Labels[names.OSDIDLabel], "cannot leave unreachable node " + node,
-				"make sure that the machine is off, then run kubectl taint node " + node + " node.kubernetes.io/out-of-service=nodeshutdown:NoExecute",
+				"make sure that the machine is off, then run: kubectl taint node " + node + " node.kubernetes.io/out-of-service=nodeshutdown:NoExecute",
 			} {
 				if !strings.Contains(degraded(), want) {
 					t.Errorf("Degraded says %q, want it to contain %q", degraded(), want)

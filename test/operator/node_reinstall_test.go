@@ -2,6 +2,7 @@ package operator_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -113,7 +114,7 @@ func TestReinstalledNodeNeedsOneCommandWithoutTheSetting(t *testing.T) {
 	r.cutOff()
 	r.swapDisks()
 	r.reinstall()
-	r.awaitStatus("run `kubectl castellan osd replace ")
+	r.awaitStatus(fmt.Sprintf("kubectl castellan -n %s osd replace %d", r.Namespace, id))
 
 	confirmed := osdcmd.ReplaceOptions{Confirm: spec.Confirmation(id)}
 	r.must(osdcmd.Replace(t.Context(), r.plugin, plugin.Target{Namespace: r.Namespace}, []int{id}, confirmed))
