@@ -70,21 +70,32 @@ func (b Blockers) String() string {
 // DeleteThem is the usual remedy for blockers.
 var DeleteThem = advice.Do("delete them")
 
-// Wait returns the wait that blocks the deletion, with one problem for each blocker, or nil if there are none.
-// usual is the remedy of those that have none of their own.
+// remedy returns the steps for a blocker, beginning with the one that keeps its data.
+func (b Blocker) remedy(usual advice.Remedy) advice.Remedy {
+	remedy := b.Remedy
+	if len(remedy) == 0 {
+		remedy = usual
+	}
+	if b.Empty {
+		return remedy
+	}
+	return advice.Do("first %s", cmp.Or(b.Keep, copyOut)).And(remedy)
+}
+
+// Wait returns the wait that blocks the deletion, or nil if there are no blockers. usual is the remedy of those that have
+// none of their own.
+//
+// The blockers that share a remedy are one problem. A status keeps only a few problems, and many harmless kinds must not
+// displace one that holds data.
 func (b Blockers) Wait(usual advice.Remedy) *Wait {
 	var plan Plan
 	for _, blocker := range b {
-		remedy := blocker.Remedy
-		if len(remedy) == 0 {
-			remedy = usual
-		}
-		if !blocker.Empty {
-			remedy = advice.Do("first %s", cmp.Or(blocker.Keep, copyOut)).And(remedy)
-		}
+		remedy := blocker.remedy(usual)
+		alike := slices.DeleteFunc(slices.Clone(b), func(other Blocker) bool { return !slices.Equal(other.remedy(usual), remedy) })
 
+		// Await drops the repetitions.
 		plan.Await(&Wait{
-			Reason: ReasonHasDependents, Severity: cephv1.Blocked, Message: "deletion waits for " + blocker.String(), Remedy: remedy,
+			Reason: ReasonHasDependents, Severity: cephv1.Blocked, Message: "deletion waits for " + alike.String(), Remedy: remedy,
 			For: 10 * time.Second, BlocksDeletion: true,
 		})
 	}

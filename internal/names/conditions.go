@@ -113,6 +113,7 @@ const (
 	ConditionMonPVCDeleted = "MonPVCDeleted"
 
 	// ConditionMonVolumesApplied is False while the PVC of a mon differs from its volumeClaimTemplate, as when it cannot grow.
+	// It also names the PVCs of mons that no longer exist.
 	// +on=CephCluster +polarity=healthy +see=reference/mons.md#volumes
 	ConditionMonVolumesApplied = "MonVolumesApplied"
 

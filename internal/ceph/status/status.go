@@ -100,6 +100,9 @@ type PGMap struct {
 	MisplacedTotal   int64        `json:"misplaced_total"`
 	MisplacedRatio   float64      `json:"misplaced_ratio"`
 	UnfoundObjects   int64        `json:"unfound_objects"`
+
+	DataBytes             int64 `json:"data_bytes"`
+	RecoveringBytesPerSec int64 `json:"recovering_bytes_per_sec"`
 }
 
 // StateCount is how many PGs are in one state.
