@@ -398,9 +398,9 @@ func TestOnlyADeadDiskNeedsNoConsent(t *testing.T) {
 			cluster: threeHostsOneDisk,
 			acts: slices.Concat(
 				steps(
+					step.requestReplacement(2), // while the OSD still works
 					cause,
 					step.breakOSD(2),
-					step.requestReplacement(2),
 				),
 				step.waitMinutes(7),
 				steps(
@@ -439,8 +439,8 @@ func TestOnlyADeadDiskNeedsNoConsent(t *testing.T) {
 			cluster: threeHostsOneDisk,
 			acts: slices.Concat(
 				steps(
-					step.breakOSD(2),
 					step.requestReplacement(2),
+					step.breakOSD(2),
 					step.wantPhase(2, accepted, "counts as dead if"),
 					step.repairOSD(2),
 				),

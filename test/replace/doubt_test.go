@@ -172,7 +172,7 @@ func TestSwapInDoubt(t *testing.T) {
 			acts: append(deadForLong(1),
 				step.allowReplacementOf(0, 1),
 				step.swapDisksOfNode("n1", "sdb"),
-				step.wantInStatus("osd replace 0`"),
+				step.wantInStatus("osd replace 0)"),
 				step.swapDisksOfNode("n1", "sdc"),
 				step.repairOSD(1),
 				step.wantReplaced(0, 1),

@@ -285,7 +285,7 @@ func (env *testEnv) checkReplaced(ctx context.Context, id int) error {
 	return nil
 }
 
-// replacementStatus returns the OSD's entry in the status as "phase: what it waits for", or "" if there is none.
+// replacementStatus returns the OSD's entry in the status as "phase: what it waits for (remedy: ...)", or "" if there is none.
 func (env *testEnv) replacementStatus(ctx context.Context, id int) string {
 	var cl cephv1.CephCluster
 	if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: "rook-ceph"}, &cl); err != nil {
@@ -294,7 +294,7 @@ func (env *testEnv) replacementStatus(ctx context.Context, id int) string {
 	if s := cl.Status.CephStorage; s != nil {
 		for _, e := range s.Replacements {
 			if e.ID == id {
-				return fmt.Sprintf("%s: %s", e.Phase, e.WaitingFor)
+				return fmt.Sprintf("%s: %s", e.Phase, cephv1.Problem{Message: e.WaitingFor, Remedy: e.Remedy})
 			}
 		}
 	}

@@ -56,7 +56,7 @@ func TestInPlace(t *testing.T) {
 			acts: steps(
 				step.enforceInvariants(),
 				step.requestReplacement(0),
-				step.wantPhase(0, refused, "kubectl castellan osd replace 0 --one-copy-fewer"),
+				step.wantPhase(0, refused, "kubectl castellan -n rook-ceph osd replace 0 --one-copy-fewer"),
 				step.requestWithConsent(spec.OneCopyFewer, 0),
 				step.wantPhase(0, readyForSwap, "pull the disk"),
 				step.wantNoneDestroyed(),
@@ -513,7 +513,7 @@ func TestInPlaceBadInput(t *testing.T) {
 			steps(
 				step.breakOSD(2),
 				step.requestReplacement(2),
-				step.wantPhase(2, accepted, "counts as dead if"),
+				step.wantPhase(2, readyForSwap, "pull the disk"),
 				step.repairOSD(2),
 			),
 			step.waitMinutes(5),
@@ -522,6 +522,7 @@ func TestInPlaceBadInput(t *testing.T) {
 				step.wantOSDs(osdCount{total: 3, in: 3}),
 				step.breakOSD(2),
 				nameSpareDisk,
+				step.wantPhase(2, accepted, "counts as dead if"),
 				step.wantNoneDestroyed(),
 			),
 			step.waitMinutes(5),
@@ -567,7 +568,7 @@ func TestInPlaceBadInput(t *testing.T) {
 			moveToOldSlot,
 			step.requestReplacement(2),
 			step.wantPhase(2, readyForSwap, "the disk in the slot of osd.2 already serves this cluster as osd.3"),
-			step.wantPhase(2, readyForSwap, "kubectl castellan osd replace abandon 2"),
+			step.wantPhase(2, readyForSwap, "kubectl castellan -n rook-ceph osd replace abandon 2"),
 			step.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(2), 2),
 			step.wantOSDs(osdCount{total: 3, in: 3}),
 			step.wantAllPGsClean(),
@@ -623,18 +624,11 @@ func TestInPlaceOnPVCs(t *testing.T) {
 	playAll(t, map[string]story{
 		"a dead volume": {
 			cluster: threePVCHosts,
-			acts: slices.Concat(
-				steps(
-					step.breakOSD(1),
-					step.requestReplacement(1),
-					step.wantNoneDestroyed(),
-				),
-				step.waitMinutes(5),
-				steps(
-					step.repairOSD(1),
-					step.wantReplaced(1),
-					step.wantAllPGsClean(),
-				),
+			acts: steps(
+				step.damageStore(1),
+				step.requestReplacement(1),
+				step.wantReplaced(1),
+				step.wantAllPGsClean(),
 			),
 		},
 		"the new volume holds data": {

@@ -65,7 +65,7 @@ func TestMetadataDevice(t *testing.T) {
 		step.trackOSDsSharing(metadataDevice),
 		step.recordDataDisks(),
 		step.annotate(names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(0), 0),
-		step.wantPhase(0, cephv1.OSDReplacementRefused, "castellan.ceph.io/replace-metadata-device=yes-really-replace-metadata-of-osd-"),
+		step.wantPhase(0, cephv1.OSDReplacementRefused, "osd replace 0 --metadata"),
 		step.requestMetadataReplacement(spec.MetadataConfirmation),
 		step.wantAllInPhase(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
 		step.swapShared(metadataDevice),
@@ -256,7 +256,7 @@ func (stepBuilder) replaceMetadataDeviceTwice() []kittest.Act {
 	return append(acts,
 		step.waitAMinute(),
 		step.waitAMinute(),
-		step.wantAllInPhase(cephv1.OSDReplacementProvisioning, "then delete Job"),
+		step.wantAllInPhase(cephv1.OSDReplacementProvisioning, "delete job rook-ceph-osd-replace-"),
 		step.expect("the condition reports it", func(ctx context.Context, env *testEnv) error {
 			var cl cephv1.CephCluster
 			if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: "rook-ceph"}, &cl); err != nil {

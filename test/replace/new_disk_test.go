@@ -397,7 +397,7 @@ func TestRebuildBadInput(t *testing.T) {
 			damageAndRequestRebuild,
 			step.waitMinutes(6),
 			steps(
-				step.wantPhase(2, destroying, "run kubectl castellan osd replace 2 to swap it"),
+				step.wantPhase(2, destroying, "swap it: kubectl castellan -n rook-ceph osd replace 2"),
 				step.wantNoneDestroyed(),
 				swapInstead(2),
 			),
@@ -418,7 +418,7 @@ func TestRebuildBadInput(t *testing.T) {
 				),
 				step.waitMinutes(6),
 				steps(
-					step.wantPhase(0, destroying, "run kubectl castellan osd replace 0 to swap it"),
+					step.wantPhase(0, destroying, "swap it: kubectl castellan -n rook-ceph osd replace 0"),
 					step.wantNoneDestroyed(),
 					swapInstead(0),
 					step.wantPhase(0, readyForSwap, "pull the disk"),
@@ -500,7 +500,7 @@ func TestRebuildBadInput(t *testing.T) {
 				steps(
 					step.damageStore(1),
 					step.requestRebuildOnSameDisk(1),
-					step.wantPhase(1, refused, "run kubectl castellan osd replace 1"),
+					step.wantPhase(1, refused, "kubectl castellan -n rook-ceph osd replace 1"),
 					swapInstead(1),
 				),
 				step.waitMinutes(6),

@@ -187,7 +187,7 @@ func TestCrashWhileADiskFails(t *testing.T) {
 					return nil
 				}),
 				step.swapDisk(3),
-				step.wantPhase(3, cephv1.OSDReplacementProvisioning, "then delete Job"),
+				step.wantPhase(3, cephv1.OSDReplacementProvisioning, "delete job rook-ceph-osd-replace-"),
 				step.deleteJob(spec.MakeName(3)),
 				step.wantReplaced(3),
 			)

@@ -28,7 +28,7 @@ func TestTwoOSDsOnADisk(t *testing.T) {
 		step.act("ask for one", func(ctx context.Context, env *testEnv) error {
 			return env.editDeployment(ctx, 0, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceAnnotation] = spec.Confirmation(0) })
 		}),
-		step.wantPhase(0, cephv1.OSDReplacementRefused, "osd.rook.io/replace=yes-really-replace-osd-"), // the annotation that the other OSD lacks
+		step.wantPhase(0, cephv1.OSDReplacementRefused, "osd replace 0 1"), // the request that covers the other OSD too
 		step.requestReplacementOfAll(),
 		step.wantAllInPhase(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
 		step.swapShared(dataDisk),

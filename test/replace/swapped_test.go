@@ -154,7 +154,7 @@ func TestSwapWithoutTheField(t *testing.T) {
 				step.rescan(),
 				step.wantOSDs(osdCount{total: 3, in: 3}),
 				step.wantNoRequest(2),
-				step.wantInStatus("run `kubectl castellan osd replace 2`"),
+				step.wantInStatus("kubectl castellan -n rook-ceph osd replace 2)"),
 				step.requestReplacement(2),
 				step.wantReplaced(2),
 				step.wantOSDs(osdCount{total: 3, in: 3}),
@@ -168,7 +168,7 @@ func TestSwapWithoutTheField(t *testing.T) {
 				step.insertNewDisk("n3"),
 				deleteDeploymentAndRescan,
 				step.wantOSDs(osdCount{total: 3, in: 3}),
-				step.wantInStatus("run `kubectl castellan osd replace 2`"),
+				step.wantInStatus("kubectl castellan -n rook-ceph osd replace 2)"),
 				step.requestReplacement(2),
 				step.wantReplaced(2),
 				step.wantOSDs(osdCount{total: 3, in: 3}),
@@ -184,7 +184,7 @@ func TestSwapWithoutTheField(t *testing.T) {
 				step.waitAMinute(),
 				setCephUnreachable(false),
 				step.waitAMinute(),
-				step.wantInStatus("run `kubectl castellan osd replace 2`"),
+				step.wantInStatus("kubectl castellan -n rook-ceph osd replace 2)"),
 				step.requestReplacement(2),
 				step.wantReplaced(2),
 				step.wantOSDs(osdCount{total: 3, in: 3}),
@@ -196,8 +196,8 @@ func TestSwapWithoutTheField(t *testing.T) {
 				step.swapDisksOfNode("n1", "sdb", "sdc"),
 				step.rescan(),
 				step.wantOSDs(osdCount{total: 6, in: 6}),
-				step.wantInStatus("osd replace 0`"),
-				step.wantInStatus("osd replace 1`"),
+				step.wantInStatus("osd replace 0)"),
+				step.wantInStatus("osd replace 1)"),
 				step.requestReplacement(0, 1),
 				step.wantReplaced(0, 1),
 				step.wantOSDs(osdCount{total: 6, in: 6}),
@@ -221,7 +221,7 @@ func TestSwapWithoutTheField(t *testing.T) {
 				step.addDiskToN3("sdc", 1),
 				step.rescan(),
 				step.wantUnformattedOnN3("sdc"),
-				step.wantInStatus("run kubectl castellan osd remove 2 and request a rescan"),
+				step.wantInStatus("kubectl castellan -n rook-ceph osd remove 2; request a device scan"),
 				step.request(spec.Remove, 2),
 				rescanAgain,
 				step.wantRemoved(2),
@@ -261,7 +261,7 @@ func TestSwapBadInput(t *testing.T) {
 		step.insertNewDisk("n3"),
 		step.wantPhase(2, accepted, "ceph mgr fail"),
 	)
-	const command = "run `kubectl castellan osd replace 2`"
+	const command = "kubectl castellan -n rook-ceph osd replace 2)"
 	blankDisk := wire.Swapped{Device: "/dev/disk/by-id/x"}
 
 	playAll(t, map[string]story{

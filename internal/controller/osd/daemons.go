@@ -1,6 +1,7 @@
 package osd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -22,6 +23,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -88,6 +90,17 @@ type DaemonObserved struct {
 	leftoverPodNodes map[int]string
 	// Stranded are OSDs that need a new pod to start again.
 	Stranded []Stranded
+	// DownPods holds the pods of the OSDs that are down, and VolumeFailures why such a pod cannot get its volume.
+	DownPods       map[int][]corev1.Pod
+	VolumeFailures map[int]string
+	// KeptDown has a problem for each OSD that the flag noup keeps down.
+	KeptDown map[int]*cephv1.Problem
+	// InMaintenance holds the stopped OSDs whose store is open for a repair.
+	InMaintenance sets.Set[int]
+	// NeededDisks are the disks of purged OSDs that would give the pools a host which they lack. If there are any, AllDataServed says
+	// whether Ceph has all data without them.
+	NeededDisks   map[int]reports.Record
+	AllDataServed bool
 	// KeyRejected is the set of OSDs that are down because they cannot log in.
 	KeyRejected map[int]bool
 	// Keys refers to the keyring Secret of each OSD whose key on disk may be outdated. Keyrings is the plan for those Secrets.
@@ -166,6 +179,12 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	}
 	observed.Tree, err = readTree(ctx, cluster.Ceph)
 	if err != nil {
+		return DaemonObserved{}, err
+	}
+
+	observed.KeptDown = view.KeptDown(cl.Namespace, observed.Map, observed.Tree)
+	observed.findNeededDisks(ctx, cluster.Ceph)
+	if err := cmp.Or(c.readVolumeFailures(ctx, &observed), c.findMaintenances(ctx, cl.Namespace, &observed)); err != nil {
 		return DaemonObserved{}, err
 	}
 
@@ -355,6 +374,10 @@ func awaitFirstBoot(observed DaemonObserved) *kit.Wait {
 			wait.Message += "; " + why
 		}
 	}
+	if noUp := observed.KeptDown[neverUp[0]]; noUp != nil {
+		wait.Problem = wait.Because(noUp)
+		wait.Severity = cephv1.Blocked
+	}
 	return wait
 }
 
@@ -402,15 +425,6 @@ func osdNames(ids []int) string {
 		parts[i] = ceph.OSDName(id)
 	}
 	return kit.Few(parts)
-}
-
-func sortedKeys[V any](m map[string]V) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }
 
 // Teardown implements kit.Controller. Deployments are deleted with the CephCluster.

@@ -41,6 +41,10 @@ func (c *Provisioner) readDeviceSets(
 		return observed, err
 	}
 
+	if err := c.readRetiredPVCs(ctx, cl, cluster, &observed); err != nil {
+		return observed, err
+	}
+
 	inUse := len(cl.Spec.Storage.StorageClassDeviceSets)+len(observed.PVCs)+len(observed.Jobs)+len(observed.Secrets) > 0
 	uncached, err := c.hasUncachedPVCs(ctx, cl.Namespace, inUse)
 	if err != nil {

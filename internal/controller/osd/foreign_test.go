@@ -55,8 +55,8 @@ func TestOnlyClustersThatAreGoneAreWiped(t *testing.T) {
 		if !slices.Equal(observed.WipeableFSIDs, tc.wantWiped) {
 			t.Errorf("%s: WipeableFSIDs = %v, want %v", name, observed.WipeableFSIDs, tc.wantWiped)
 		}
-		if hasProblem := len(observed.Resolved.Problems) > 0; hasProblem != tc.wantProblem {
-			t.Errorf("%s: problems = %v, want a problem: %t", name, observed.Resolved.Problems, tc.wantProblem)
+		if hasProblem := observed.WipeProblem != nil; hasProblem != tc.wantProblem {
+			t.Errorf("%s: problem = %v, want a problem: %t", name, observed.WipeProblem, tc.wantProblem)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -91,7 +92,7 @@ func (c *Provisioner) nodesInUse(ctx context.Context, cl *cephv1.CephCluster, ho
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
 
-	names := slices.Concat(sortedKeys(observed.OSDHosts), sortedKeys(observed.Slots))
+	names := slices.Concat(slices.Sorted(maps.Keys(observed.OSDHosts)), slices.Sorted(maps.Keys(observed.Slots)))
 	listed := sets.New[string]()
 	for _, node := range cl.Spec.Storage.Nodes {
 		listed.Insert(node.Name)

@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// inspectPodsOfDownOSDs sets observed.Stranded and observed.KeyRejected.
+// inspectPodsOfDownOSDs sets observed.DownPods, observed.Stranded and observed.KeyRejected.
 //
 // An OSD is stranded if it can no longer start in its current pod. A briefly disconnected disk may return under a different
 // name. The init container that locates the disk does not rerun when the OSD's container restarts, so a new pod is needed.
@@ -48,6 +48,7 @@ func (c *Daemons) inspectPodsOfDownOSDs(ctx context.Context, cl *cephv1.CephClus
 	}
 
 	observed.KeyRejected = map[int]bool{}
+	observed.DownPods = map[int][]corev1.Pod{}
 	for i := range list.Items {
 		pod := &list.Items[i]
 		id, isDown := downByLabel[pod.Labels[names.OSDIDLabel]]
@@ -55,6 +56,7 @@ func (c *Daemons) inspectPodsOfDownOSDs(ctx context.Context, cl *cephv1.CephClus
 			continue
 		}
 
+		observed.DownPods[id] = append(observed.DownPods[id], *pod)
 		if keyRejected(pod) {
 			observed.KeyRejected[id] = true
 		}

@@ -89,7 +89,7 @@ func (s *DaemonObserved) newLocator(resolver *selection.Resolver) locator {
 		formerName:   map[string]string{},
 	}
 
-	for _, name := range sortedKeys(s.Nodes) {
+	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
 		host := s.Nodes[name].Labels[corev1.LabelHostname]
 		result.nodeOfBucket[podspec.HostLabel(host)] = cmp.Or(result.nodeOfBucket[podspec.HostLabel(host)], host)
 		result.nodeOfBucket[resolver.CRUSHHost(host)] = host

@@ -54,10 +54,15 @@ func (r Record) encode() string {
 
 // RecordOf returns the record on a data PVC, or false if there is none or it describes another PVC.
 func RecordOf(pvc *corev1.PersistentVolumeClaim) (Record, bool) {
-	var record Record
 	if pvc == nil || pvc.Labels[names.DeviceSetPVCIDLabel] == "" {
-		return record, false
+		return Record{}, false
 	}
+	return LastRecordOf(pvc)
+}
+
+// LastRecordOf is RecordOf for a PVC that need not be a member of a set any more.
+func LastRecordOf(pvc *corev1.PersistentVolumeClaim) (Record, bool) {
+	var record Record
 	if err := json.Unmarshal([]byte(pvc.Annotations[names.PVCRecordAnnotation]), &record); err != nil {
 		return record, false
 	}

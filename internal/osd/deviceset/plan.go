@@ -43,6 +43,9 @@ type Observed struct {
 	Jobs    []batchv1.Job
 	Pods    []corev1.Pod
 	Secrets []corev1.Secret
+	// HasRetired is true if PVCs of former OSDs have been kept. Retired has a warning for those that are no longer needed.
+	HasRetired bool
+	Retired    []cephv1.Problem
 	// Expandable holds the names of the StorageClasses that allow volume expansion.
 	Expandable map[string]bool
 	// Refused says why a set must get no new OSD, by the name of the set. See Set.Refusal.
@@ -144,9 +147,9 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 		p.Do = []kit.Action{p.actions}
 	}
 
-	p.Conditions = []kit.Condition{kit.Reporting(names.ConditionDeviceSetsApplied, p.differs...)}
-	if len(p.differs) > 0 {
-		p.Next = time.Minute // StorageClasses are not watched
+	p.Conditions = []kit.Condition{kit.Reporting(names.ConditionDeviceSetsApplied, slices.Concat(p.differs, p.Retired)...)}
+	if len(p.differs) > 0 || p.HasRetired {
+		p.Next = time.Minute // StorageClasses and PGs are not watched
 	}
 	return p.Result
 }

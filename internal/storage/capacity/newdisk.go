@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 )
 
@@ -16,15 +18,9 @@ import (
 // assumes that all data on its OSDs follows the pool's rule, which is far from true for a tiny pool such as .mgr.
 const minorPool = 0.01
 
-// unevenPGs is by how many PGs an OSD may exceed its share. It is the default of upmap_max_deviation, below which Ceph's
-// balancer does nothing.
-const unevenPGs = 5
-
 // Size is the size of an OSD in KiB, and its CRUSH weight.
 type Size struct {
 	KiB, Weight float64
-	// DataKiB is how much data an old OSD held, or 0 if that is not known.
-	DataKiB float64
 }
 
 // Filling estimates how full the OSDs get once some of them are recreated with another size.
@@ -36,8 +32,6 @@ type Filling struct {
 	spreads []spread
 	// data holds the raw data of the spread with the same index, in KiB.
 	data []float64
-	// largestPG is the size of one copy of a PG, in KiB, in the pool where that is largest.
-	largestPG float64
 }
 
 // FillingOf prepares the estimates for the OSDs in old, which holds the sizes that they had. degraded is the part of all
@@ -60,7 +54,7 @@ func (c Model) FillingOf(old map[int]Size, df status.DF, degraded float64) (Fill
 	}
 	missing := used * degraded / (1 - degraded)
 
-	f := Filling{model: c, old: old, largestPG: c.largestPGKiB(df)}
+	f := Filling{model: c, old: old}
 	for _, s := range c.majorSpreads(df) {
 		holdsData := func(id int) bool { return c.domainOf(id, s.root, s.class, s.domain) != "" }
 		if slices.ContainsFunc(slices.Collect(maps.Keys(old)), holdsData) {
@@ -69,18 +63,6 @@ func (c Model) FillingOf(old map[int]Size, df status.DF, degraded float64) (Fill
 		}
 	}
 	return f, nil
-}
-
-// largestPGKiB returns the largest of the pools' average sizes of one copy of a PG.
-func (c Model) largestPGKiB(df status.DF) float64 {
-	largest := 0.0
-	for _, pool := range c.Map.Pools {
-		size, known := copyKiB(pool, df)
-		if known && pool.PGNum > 0 {
-			largest = max(largest, size/float64(pool.PGNum))
-		}
-	}
-	return largest
 }
 
 // majorSpreads returns the distinct spreads of the pools that hold at least the share minorPool of the data.
@@ -146,7 +128,7 @@ func (f Filling) takers(s spread) map[int]string {
 // smaller disk no longer takes.
 //
 // An OSD may be past the ratio if it gets no fuller than with the old sizes. Otherwise a cluster that is nearly full could
-// never replace a disk to get its missing copies back.
+// never replace a disk to get its missing copies back. The estimate is an average, which single OSDs exceed; see WeightFactor.
 func (f Filling) Fits(sizes map[int]Size) bool {
 	const rounding = 1e-6
 	limit := f.model.drainLimit()
@@ -154,17 +136,6 @@ func (f Filling) Fits(sizes map[int]Size) bool {
 	for i, s := range f.spreads {
 		before := f.usage(s, f.data[i], f.old)
 		after := f.usage(s, f.data[i], sizes)
-
-		// CRUSH is uneven, and a few PGs more than its share can fill a small disk, so the new disks get a margin for that. The
-		// margin ends at the data of the old disk, because a lower weight only takes PGs away from an OSD.
-		for id, size := range sizes {
-			if _, takesData := after[id]; !takesData {
-				continue
-			}
-			withMorePGs := after[id] + unevenPGs*f.largestPG/size.KiB
-			withOldData := max(before[id]*f.old[id].KiB, f.old[id].DataKiB) / size.KiB
-			after[id] = max(after[id], min(withMorePGs, withOldData))
-		}
 
 		for id, usage := range after {
 			if usage >= limit && usage > before[id]+rounding {
@@ -201,4 +172,59 @@ func (f Filling) usage(s spread, data float64, sizes map[int]Size) map[int]float
 		usage[id] = data * shares[domain] * size.Weight / weights[domain] / size.KiB
 	}
 	return usage
+}
+
+// weightStep is a change of a CRUSH weight that is likely to move a PG.
+const weightStep = 1.15
+
+// WeightFactor returns the factor by which the CRUSH weight of a new OSD should change, given the PGs that Ceph has assigned to
+// each OSD. It is 1 unless the fullest OSD gets past the nearfull ratio. It is lower if that is the new OSD, and higher if the new OSD
+// has room to relieve it. It needs only the model's Map and Usage.
+//
+// own holds the PGs of the new OSD, and remapped the cluster's remapped PGs.
+func (c Model) WeightFactor(id int, own, remapped []pg.PG) float64 {
+	dataKiB := map[int]int64{}
+	for _, osd := range c.Usage.Nodes {
+		dataKiB[osd.ID] = osd.KBUsedData
+	}
+	for _, group := range remapped {
+		for _, to := range group.Up {
+			dataKiB[to] += c.CopyKiB(group)
+		}
+		for _, from := range group.Acting {
+			dataKiB[from] -= c.CopyKiB(group)
+		}
+	}
+
+	// The new OSD is being filled, so its usage says nothing yet.
+	dataKiB[id] = 0
+	for _, group := range own {
+		if slices.Contains(group.Up, id) {
+			dataKiB[id] += c.CopyKiB(group)
+		}
+	}
+
+	var ownUsage, highest float64
+	for _, osd := range c.Usage.Nodes {
+		if osd.KB == 0 {
+			continue
+		}
+		metadataKiB := osd.KBUsed - osd.KBUsedData
+		usage := float64(dataKiB[osd.ID]+metadataKiB) / float64(osd.KB)
+		highest = max(highest, usage)
+		if osd.ID == id {
+			ownUsage = usage
+		}
+	}
+
+	limit := c.drainLimit()
+	switch {
+	case highest <= limit:
+		return 1
+	case ownUsage == highest:
+		return limit / ownUsage / weightStep
+	case ownUsage*weightStep < limit:
+		return weightStep
+	}
+	return 1
 }

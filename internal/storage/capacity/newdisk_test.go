@@ -1,7 +1,12 @@
 package capacity
 
 import (
+	"cmp"
+	"slices"
 	"testing"
+
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
 
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 )
@@ -52,35 +57,32 @@ func TestNoEstimateWithoutStatistics(t *testing.T) {
 	}
 }
 
-func TestSmallerDiskNeedsRoomForUnevenPGs(t *testing.T) {
-	// Three hosts have two OSDs of 100 GiB each, which are 55 % full. osd.0 is dead.
-	for _, c := range []struct {
-		name string
-		pgs  int
-		gib  float64
-		want bool
+func TestWeightFactor(t *testing.T) {
+	const tenGiB = 10 << 30
+	pgs := func(n int, up, acting int) []pg.PG {
+		return slices.Repeat([]pg.PG{{ID: "1.0", Up: []int{up}, Acting: []int{acting}, Objects: pg.Objects{Bytes: tenGiB}}}, n)
+	}
+
+	// The empty osd.0 and the half-full osd.1 have 100 GiB each.
+	for name, c := range map[string]struct {
+		own, remapped []pg.PG
+		// want is the direction of the change.
+		want int
 	}{
-		{name: "half the size, with many small PGs", pgs: 256, gib: 50, want: true},
-		{name: "half the size, with few large PGs", pgs: 32, gib: 50, want: false},
-		{name: "all the old data fits, however large the PGs", pgs: 8, gib: 70, want: true},
+		"its PGs fit":                    {own: pgs(8, 0, 2)},
+		"one PG too many":                {own: pgs(9, 0, 2), want: -1},
+		"that PG is leaving already":     {own: slices.Concat(pgs(8, 0, 2), pgs(1, 2, 0))},
+		"another OSD gets fuller":        {own: pgs(9, 0, 2), remapped: pgs(5, 1, 2)},
+		"that OSD also gives up as much": {own: pgs(9, 0, 2), remapped: slices.Concat(pgs(5, 1, 2), pgs(5, 2, 1)), want: -1},
+		"it has room for that OSD's PGs": {own: pgs(4, 0, 2), remapped: pgs(5, 1, 2), want: +1},
 	} {
-		model := hostsOf(3, []int64{55, 55}, []int64{55, 55}, []int64{55, 55})
-		model.Map.OSDs[0].Up = false
-		model.Usage.Nodes[0].KB = 0
-		model.Usage.Nodes[0].KBUsed = 0
-		model.Map.Pools[0].PGNum = c.pgs
-
-		pool := status.PoolDF{ID: model.Map.Pools[0].ID}
-		pool.Stats.Stored = 110 << 30
-		pool.Stats.Used = 330 << 30
-
-		filling, err := model.FillingOf(map[int]Size{0: {KiB: 100 * gibInKiB, Weight: 1}}, status.DF{Pools: []status.PoolDF{pool}}, 1./6)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := filling.Fits(map[int]Size{0: {KiB: c.gib * gibInKiB, Weight: c.gib / 100}})
-		if got != c.want {
-			t.Errorf("%s: Fits = %t, want %t", c.name, got, c.want)
+		model := Model{Usage: cephosd.Usage{Nodes: []cephosd.NodeUsage{
+			{ID: 0, KB: 100 * gibInKiB},
+			{ID: 1, KB: 100 * gibInKiB, KBUsed: 50 * gibInKiB, KBUsedData: 50 * gibInKiB},
+		}}}
+		model.Map.NearfullRatio = 0.85
+		if got := model.WeightFactor(0, c.own, c.remapped); cmp.Compare(got, 1) != c.want {
+			t.Errorf("%s: WeightFactor = %g, want the direction %d", name, got, c.want)
 		}
 	}
 }

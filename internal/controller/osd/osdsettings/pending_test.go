@@ -23,7 +23,7 @@ func TestPending(t *testing.T) {
 		"still encrypted":    {change: func(o *Existing) { o.Record.Encrypted = true }, want: "does not decrypt osd.3"},
 		"not scanned yet":    {change: func(o *Existing) { o.Record = wire.OSD{Encrypted: true} }, want: ""},
 		"an unlisted node":   {change: func(o *Existing) { o.NodeUnlisted = true }, want: "does not stop osd.3"},
-		"an unlisted disk":   {change: func(o *Existing) { o.Spec.Unlisted = true }, want: "does not cover osd.3: if you want that, list"},
+		"an unlisted disk":   {change: func(o *Existing) { o.Spec.Unlisted = true }, want: "does not cover osd.3 (remedy: list"},
 		"only a size":        {change: func(o *Existing) { o.Spec.Config.DatabaseSizeMB = 1024 }, want: "you can delete these keys"},
 		"an undivided disk":  {change: func(o *Existing) { o.Spec.Config.OSDsPerDevice = 2 }, want: "wipe it"},
 		"the user's volume": {

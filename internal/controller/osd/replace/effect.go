@@ -322,6 +322,11 @@ func release(b *builder) {
 	if b.Requested {
 		b.event = warning("OSDReplaceSuspended")
 		b.message = "the disk may work, and is not given up without consent: the OSD returns to service, and its request is checked again"
+
+		// The request starts over as a refused one. Otherwise it would pass for a new request for an OSD that is already down.
+		b.annotate(names.ReplaceRefusedAnnotation, spec.InsufficientCapacity+": "+b.message)
+		b.annotate(names.ReplaceRefusedUUIDAnnotation, b.toSave.UUID)
+		b.annotate(names.ReplaceRefusedSinceAnnotation, b.observed.Now.UTC().Format(time.RFC3339))
 		return
 	}
 
@@ -398,6 +403,13 @@ func handover(b *builder) {
 	if report := b.observed.Replaced; report != nil && report.Reason == wire.SiblingChanged {
 		b.warnings = []string{b.VolumesText}
 	}
+}
+
+// recordWeight begins the trial of the new OSD's present CRUSH weight.
+func recordWeight(b *builder) {
+	last := ptr.Deref(b.toSave.Trial, plan.WeightTrial{})
+	b.toSave.Trial = &plan.WeightTrial{Weight: b.UntriedWeight, Since: b.observed.Now.UTC(), Lowered: b.UntriedWeight < last.Weight}
+	b.annotate(names.ReplacedAnnotation, b.toSave.Encode())
 }
 
 // complete removes the last trace of the replacement. Its event says whether the OSD is on a new disk or on its own.

@@ -47,7 +47,7 @@ func TestProgress(t *testing.T) {
 // During a drain, the status shows the specific blocker if there is one.
 func TestDrainBlockerIsReported(t *testing.T) {
 	for _, c := range []struct{ reason, want string }{
-		{reason: "Draining", want: "its data is being moved to other OSDs"},
+		{reason: "Draining", want: "its data is being moved to other OSDs (remedy: the hint)"},
 		{reason: "MetadataDeviceSuspect", want: "the message (remedy: the hint)"},
 		{reason: "SafetyUnknown", want: "the message (remedy: the hint)"},
 		{reason: "DrainStalled", want: "the message (remedy: the hint)"},
@@ -62,7 +62,7 @@ func TestDrainBlockerIsReported(t *testing.T) {
 			},
 		}
 
-		if got := replacements(observed, nil); len(got) != 1 || got[0].WaitingFor != c.want {
+		if got := replacements(observed, nil); len(got) != 1 || (cephv1.Problem{Message: got[0].WaitingFor, Remedy: got[0].Remedy}).String() != c.want {
 			t.Errorf("%s: the replacements are %+v, want one that waits for %q", c.reason, got, c.want)
 		}
 	}
@@ -89,7 +89,7 @@ func TestTheStatusOfTenThousandRemovalsFits(t *testing.T) {
 	if last := list[len(list)-1]; last.ID != osds-1 {
 		t.Errorf("the last entry is %+v, want the accepted removal", last)
 	}
-	if message := result.Conditions[0].Message; !strings.HasSuffix(message, "and 9992 more") {
-		t.Errorf("the condition's message is %q, want it to end with \"and 9992 more\"", message)
+	if message := result.Conditions[0].Message; !strings.HasSuffix(message, "also: 9992 more") {
+		t.Errorf("the condition's message is %q, want it to end with \"also: 9992 more\"", message)
 	}
 }

@@ -111,6 +111,7 @@ func steps() map[plan.Kind]step {
 		// Start.
 		plan.Handover:          {byReplanning, patch(handover), normal("OSDReplaceRebuilt")},
 		plan.SetCrushWeight:    {byReplanning, func(b *builder) kit.Action { return b.crushWeight(b.DesiredWeight) }, normal("OSDReplaceWeight")},
+		plan.RecordWeight:      {byVersion, patch(recordWeight), noEvent},
 		plan.SetOverrideWeight: {byReplanning, restoreOverrideWeight, normal("OSDReplaceWeight")},
 		plan.Complete:          {byVersion, patch(complete), normal("OSDReplaceCompleted")},
 		plan.DropSavedState:    {byVersion, patch(unset(names.ReplacedAnnotation)), warning("OSDReplaceEnded")},

@@ -334,6 +334,9 @@ func roomToDrain(req Request) *cephv1.Problem {
 	// agreeing to one copy fewer would not help then.
 	remedies := req.remedies()
 	oneCopyFewer := remedies.OneCopyFewer()
+	if !req.DeviceWorks && !req.KeyInDoubt {
+		oneCopyFewer = remedies.GiveUp()
+	}
 	if req.ConsentHolder != "" && !req.KeyInDoubt {
 		oneCopyFewer = advice.Do("wait until %s runs again, because only one disk is stopped at a time", req.ConsentHolder).And(oneCopyFewer)
 	}

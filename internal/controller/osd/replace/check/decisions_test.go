@@ -30,6 +30,7 @@ func TestRequestDecisions(t *testing.T) {
 			"onMetadata":   func() check.Request { return metadataRequest(spec.MetadataConfirmation(5)) },
 		},
 		Decide: func(f *facts) string {
+			f.Namespace = "ns"
 			switch f.Ask {
 			case "SameDisk":
 				return fmt.Sprint(wire.SameDisk(f.A, f.B))

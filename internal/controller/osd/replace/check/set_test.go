@@ -130,7 +130,7 @@ func TestDiskSet(t *testing.T) {
 		wantText string
 	}{
 		{name: "both are requested", change: func(*check.Request) {}},
-		{name: "osd.4 has no request", change: func(req *check.Request) { req.Requested = nil }, wantText: "osd.rook.io/replace=yes-really-replace-osd-4"},
+		{name: "osd.4 has no request", change: func(req *check.Request) { req.Requested = nil }, wantText: "osd replace 4 5"},
 		{name: "osd.4 cannot join", change: func(req *check.Request) { req.JoinBlockers[4] = "under maintenance" }, wantText: "under maintenance"},
 		{name: "osd.4 is not on LVM", change: func(req *check.Request) { otherOSD(req, 4).Mode = "raw" }, wantText: "not on an LVM volume"},
 		{
@@ -140,7 +140,7 @@ func TestDiskSet(t *testing.T) {
 		},
 	} {
 		refusal := check.Check(shared(c.change))
-		if got := refusal != nil; got != (c.wantText != "") || got && !strings.Contains(refusal.Message, c.wantText) {
+		if got := refusal != nil; got != (c.wantText != "") || got && !strings.Contains(refusal.String(), c.wantText) {
 			t.Errorf("%s: the refusal is %+v, want the text %q", c.name, refusal, c.wantText)
 		}
 	}

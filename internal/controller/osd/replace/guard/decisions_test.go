@@ -67,6 +67,8 @@ type world struct {
 	NoRoom bool
 	// PolicyOff unsets spec.removeOSDsIfOutAndSafeToRemove.
 	PolicyOff bool
+	// AutoSwap sets spec.storage.replaceSwappedDisks.
+	AutoSwap bool
 	// PGs is the state in the reply to pg stat.
 	PGs string
 	// List is the reply to pg ls, and Pools are those of the OSD map.
@@ -134,6 +136,7 @@ func firstThen(first, later any) func() any {
 
 func (w *world) cluster() *cephv1.CephCluster {
 	cl := &cephv1.CephCluster{Namespace: "ns", Spec: cephv1.ClusterSpec{RemoveOSDsIfOutAndSafeToRemove: !w.PolicyOff}}
+	cl.Spec.Storage.ReplaceSwappedDisks = w.AutoSwap
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "ceph", Version: "20.2.4-0"}
 	return cl
 }
@@ -231,6 +234,7 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 func tableNames() map[string]any {
 	return map[string]any{
 		"Remove": spec.Remove, "Migrate": spec.Migrate, "migrate0": spec.Migrate.Confirmation(0), "automatic": spec.AutoRemove,
+		"swap":        spec.AutoReplace,
 		"acceptLoss0": spec.AcceptLoss.Added(spec.MetadataConfirmation(0)), "acceptLoss1": spec.AcceptLoss.Added(spec.MetadataConfirmation(1)),
 		"oneCopyFewer": spec.OneCopyFewer.Added(spec.Confirmation(0)), "acceptLoss": spec.AcceptLoss.Added(spec.Confirmation(0)),
 		"watchJob": spec.WatchName("n1"), "checkJob": spec.JobName("new"),

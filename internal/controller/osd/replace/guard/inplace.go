@@ -121,13 +121,18 @@ func noNewPVC(ctx context.Context, target *live) error {
 }
 
 // deadOrConfirmed checks that the user has agreed to give up a working copy, or that the OSD has been down for long
-// enough, or that its disk has left the node.
+// enough or since the user's request, or that its disk has left the node.
 func deadOrConfirmed(ctx context.Context, target *live) error {
 	saved := savedOn(target.deployment, target.ID)
 	confirmed := spec.ConsentOf(target.deployment.Annotations, target.ID) == spec.OneCopyFewer
 	downForLong := saved.Dead != nil && kit.Now(ctx).Sub(*saved.Dead) >= view.DeadAfter
 	if confirmed || downForLong {
 		return nil
+	}
+
+	givenUp, err := downSinceRequest(ctx, target)
+	if givenUp || err != nil {
+		return err
 	}
 
 	// What remains is to show that the disk has left the node. That is possible only for a disk with a serial number.
@@ -151,6 +156,22 @@ func deadOrConfirmed(ctx context.Context, target *live) error {
 		return notKnownDead
 	}
 	return nil
+}
+
+// downSinceRequest reports whether the OSD was already down when the user requested its replacement, and has not started since.
+// That does not count for a request which accepts a loss of data.
+func downSinceRequest(ctx context.Context, target *live) (bool, error) {
+	boot := savedOn(target.deployment, target.ID).DownSinceBoot
+	acceptsLoss := spec.ConsentOf(target.deployment.Annotations, target.ID) == spec.AcceptLoss
+	if boot == nil || acceptsLoss || spec.Replace.Automatic(target.deployment) {
+		return false, nil
+	}
+
+	if err := target.readOSDMap(ctx); err != nil {
+		return false, err
+	}
+	osd, _ := target.osdMap.Find(target.ID)
+	return osd.UpFrom == *boot, nil
 }
 
 // dataElsewhereOrGivenUp checks that the OSD is intact and down, and that Ceph serves all data without it. Failing

@@ -345,8 +345,12 @@ func (s *facts) readDesiredWeight(ctx context.Context, snapshot *view.View) {
 		return
 	}
 
-	if weight, differs := s.Saved.Weight(node.CrushWeight, bytes); differs {
+	// Once a trial has begun, the weight may differ from what the size suggests.
+	weight, differs := s.Saved.Weight(node.CrushWeight, bytes)
+	if differs && s.Saved.Trial == nil {
 		s.DesiredWeight = weight
+	} else if s.Saved.Shrinks(bytes) {
+		s.readWeightTrial(ctx, snapshot, usage, node.CrushWeight, bytes)
 	}
 }
 

@@ -103,6 +103,7 @@ func (s *facts) readJobs(snapshot *view.View, deployment *appsv1.Deployment, obs
 
 	s.PodProblem = diagnose.Deployment(deployment, snapshot.Pods)
 	s.NodeProblem = nodeProblem(snapshot, saved.Node)
+	s.NodeCordoned = s.NodeProblem == "" && snapshot.Nodes[saved.Node].Spec.Unschedulable
 	return report
 }
 

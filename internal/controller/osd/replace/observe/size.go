@@ -1,10 +1,12 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sort"
 
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -98,11 +100,7 @@ func readFit(ctx context.Context, snapshot *view.View, sharing []plan.SavedState
 
 	oldSizes := map[int]capacity.Size{}
 	for _, saved := range sharing {
-		size := sizeOf(saved, dataSize(saved, snapshot))
-		if saved.Drain != nil {
-			size.DataKiB = float64(saved.Drain.Bytes) / 1024
-		}
-		oldSizes[saved.Record.ID] = size
+		oldSizes[saved.Record.ID] = sizeOf(saved, dataSize(saved, snapshot))
 	}
 	filling, err := model.FillingOf(oldSizes, df, float64(stat.DegradedObjects)/float64(max(stat.DegradedTotal, 1)))
 
@@ -113,6 +111,29 @@ func readFit(ctx context.Context, snapshot *view.View, sharing []plan.SavedState
 		}
 		return filling.Fits(sizes)
 	}, err
+}
+
+// readWeightTrial sets UntriedWeight, WeightProblem or DesiredWeight until the PGs of a new OSD fit on its smaller disk. The
+// OSD has the given CRUSH weight, and size bytes.
+func (s *facts) readWeightTrial(ctx context.Context, snapshot *view.View, usage cephosd.Usage, weight float64, size int64) {
+	trial := s.Saved.Trial
+	if !trial.Covers(weight) {
+		s.UntriedWeight = weight
+		return
+	}
+	if snapshot.Now.Sub(trial.Since).Abs() < plan.TrialTime {
+		s.WeightProblem = "Ceph is still assigning PGs to the smaller disk"
+		return
+	}
+
+	own, ownErr := pg.New(snapshot.Cluster.Ceph).OnOSD(ctx, s.ID)
+	remapped, remappedErr := pg.New(snapshot.Cluster.Ceph).Remapped(ctx)
+	if err := cmp.Or(ownErr, remappedErr); err != nil {
+		s.WeightProblem = err.Error()
+		return
+	}
+	model := capacity.Model{Map: snapshot.OSDMap, Usage: usage}
+	s.DesiredWeight = s.Saved.NextWeight(size, model.WeightFactor(s.ID, own, remapped))
 }
 
 // dataSize returns the size in bytes of an old OSD's data volume. A PVC may have been expanded since it was recorded.

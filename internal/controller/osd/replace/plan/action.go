@@ -67,6 +67,13 @@ func (s State) awaitPodsGone(phase cephv1.OSDReplacementPhase) Action {
 	return action
 }
 
+// awaitBudget waits until the disruption budget lets the OSD stop. The budget knows the remedy, if there is one.
+func (s State) awaitBudget(phase cephv1.OSDReplacementPhase, message string) Action {
+	action := s.wait(phase, s.StopRefused.Reason, message+"; "+s.StopRefused.Message).poll(PollData)
+	action.Remedy = s.StopRefused.Remedy
+	return action
+}
+
 // block returns a wait that the user has to end.
 func (s State) block(phase cephv1.OSDReplacementPhase, reason, message string, remedy advice.Remedy) Action {
 	return Action{Kind: Wait, Phase: phase, Reason: reason, Severity: cephv1.Blocked, Message: message, Remedy: remedy, Poll: PollUser}

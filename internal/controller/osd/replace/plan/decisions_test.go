@@ -53,6 +53,7 @@ func TestDecisions(t *testing.T) {
 		},
 		Decide: func(f *facts) string {
 			s := f.State
+			s.Namespace = "ns"
 			switch f.Ask {
 			case "Parse":
 				_, err := plan.ParseSavedState(s.Saved.Encode(), 5)

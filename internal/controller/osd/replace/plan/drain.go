@@ -147,7 +147,7 @@ func (s State) planDrain(phase cephv1.OSDReplacementPhase) Action {
 	// The OSDs of a set stop only when all of them are drained, because each can be safe to destroy alone while together
 	// they hold the last copies.
 	if s.allDrained() && s.StopRefused != nil {
-		return s.wait(phase, s.StopRefused.Reason, "the OSD runs until all data has moved and no other daemon stops; "+s.StopRefused.Message).poll(PollData)
+		return s.awaitBudget(phase, "the OSD runs until all data has moved and no other daemon stops")
 	}
 	if s.allDrained() {
 		return s.do(Stop, cephv1.OSDReplacementDestroying, "the OSD is drained: stopping it")

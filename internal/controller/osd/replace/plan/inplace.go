@@ -157,7 +157,7 @@ func (s State) planWorkingOSD() Action {
 		return s.do(In, phase, "marking the OSD in again, so that the PGs of its stalled drain become clean")
 
 	case s.StopRefused != nil:
-		return s.wait(phase, s.StopRefused.Reason, "the OSD runs until all PGs are clean and no other daemon stops; "+s.StopRefused.Message).poll(PollData)
+		return s.awaitBudget(phase, "the OSD runs until all PGs are clean and no other daemon stops")
 	case s.DataElsewhere != Safe:
 		return s.awaitData(phase)
 	}
@@ -203,7 +203,7 @@ func (s State) newDiskIsThere() string {
 func (s State) awaitDeath(phase cephv1.OSDReplacementPhase) Action {
 	message := "the OSD is down, but is not known to be dead: " + s.WhyNotDead.Message
 	if s.Liveness == NodeAway {
-		return s.block(phase, "OSDMayReturn", message, advice.Do("return the node to service"))
+		return s.block(phase, "OSDMayReturn", message, advice.Do("return the node to service").Otherwise(s.remedies().GiveUp()))
 	}
 	return s.wait(phase, "OSDMayReturn", message).poll(PollNode)
 }
@@ -238,7 +238,11 @@ func (s State) awaitNewDisk(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	// The last scan may be outdated. It does not justify a destroy, because the new disk may have been pulled again. Nor does
 	// it justify offering a dead disk for the swap, because that disk may be back. With consent, the offer needs no scan.
 	case s.ScanPending && (s.ReadyForSwap || s.Consent != spec.OneCopyFewer):
-		return s.awaitJob(phase, "Scanning", "node "+s.Saved.Node+" is being scanned for the new disk"), true
+		action := s.awaitJob(phase, "Scanning", "node "+s.Saved.Node+" is being scanned for the new disk")
+		if s.NodeCordoned {
+			action.Remedy = advice.Do("the node is cordoned; uncordon it after the swap").Command("kubectl uncordon %s", s.Saved.Node).And(action.Remedy)
+		}
+		return action, true
 	case !s.ReadyForSwap:
 		return s.do(OfferSwap, cephv1.OSDReplacementReadyForSwap, "the disk may be pulled: "+s.Saved.DescribeDisk()), true
 	}

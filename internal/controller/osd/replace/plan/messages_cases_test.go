@@ -4,6 +4,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -120,8 +121,10 @@ func messages() []messageCase {
 			change(s)
 		})
 	}
-	const podsHint = "node n1 is unreachable, so the pod may still be running: " +
-		"switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back"
+	stuckPod := &cephv1.Problem{
+		Message: "node n1 is unreachable, so the pod may still be running",
+		Remedy:  advice.Do("switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back"),
+	}
 
 	return []messageCase{
 		{name: "labeled do-not-reconcile by the user", state: plan.State{ID: 5, Requested: true, DoNotReconcile: true}},
@@ -192,7 +195,7 @@ func messages() []messageCase {
 			name: "the pod stays",
 			state: stopped(func(s *plan.State) {
 				s.Pods = []string{"rook-ceph-osd-5-x"}
-				s.StuckPod = &cephv1.Problem{Message: podsHint}
+				s.StuckPod = stuckPod
 			}),
 		},
 		{name: "the pod ends", state: stopped(func(s *plan.State) { s.Pods = []string{"rook-ceph-osd-5-x"} })},

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 )
 
@@ -21,6 +22,8 @@ var update = flag.Bool("update", false, "update the golden files")
 func TestMessages(t *testing.T) {
 	var got strings.Builder
 	for _, message := range messages() {
+		message.state.Namespace = "ns"
+		message.state.Rescan = advice.Do("request a device scan")
 		action := plan.Next(message.state)
 		if action.Kind != plan.Wait {
 			t.Errorf("%s: Next = %+v, want a wait", message.name, action)

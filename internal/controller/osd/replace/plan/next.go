@@ -66,6 +66,7 @@ const (
 	EndInPlace            Kind = "EndInPlace"            // in place: continue like any other replacement
 	DiscardNewPVC         Kind = "DiscardNewPVC"         // in place, when that ends early: delete a PVC that the new OSD was to get
 	SetCrushWeight        Kind = "SetCrushWeight"        // set the new OSD's CRUSH weight
+	RecordWeight          Kind = "RecordWeight"          // save since when a smaller disk has had its CRUSH weight
 	SetOverrideWeight     Kind = "SetOverrideWeight"     // copy the old override weight to the new OSD
 	ZeroCrushWeight       Kind = "ZeroCrushWeight"       // remove: set the CRUSH weight to 0, so that the purge moves no data again
 	RestoreCrushWeight    Kind = "RestoreCrushWeight"    // cancel: undo ZeroCrushWeight

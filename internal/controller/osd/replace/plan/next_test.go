@@ -237,7 +237,7 @@ func TestUnreportedOSDIsVerified(t *testing.T) {
 			change:     func(s *plan.State) { s.NodeProblem = "node n1 does not exist" },
 			wantKind:   plan.Wait,
 			wantReason: "NotVerified",
-			wantText:   "yes-really-purge-osd-5",
+			wantText:   "osd replace abandon 5",
 		},
 		{
 			name: "the node is gone, and the replacement is abandoned",
@@ -260,7 +260,7 @@ func TestUnreportedOSDIsVerified(t *testing.T) {
 			change:     func(s *plan.State) { s.Saved = savedState() },
 			wantKind:   plan.Wait,
 			wantReason: "OSDIDTaken",
-			wantText:   "delete Deployment rook-ceph-osd-5",
+			wantText:   "delete deployment rook-ceph-osd-5",
 		},
 		{
 			name: "verified",
@@ -468,7 +468,7 @@ func TestWaitsNameTheBlocker(t *testing.T) {
 			}),
 			wantPhase:  cephv1.OSDReplacementReadyForSwap,
 			wantReason: "NewDiskAmbiguous",
-			wantText:   "osd replace 5 --with",
+			wantText:   "with the option --with",
 		},
 		{
 			state: destroyedOSD(func(s *plan.State) {

@@ -50,6 +50,11 @@ func (r Remedies) OneCopyFewer() advice.Remedy {
 		Plugin(r.Namespace, "%s --one-copy-fewer", r.request())
 }
 
+// GiveUp is OneCopyFewer for an OSD that is down. Its copies are missing already, so the PGs cannot be clean.
+func (r Remedies) GiveUp() advice.Remedy {
+	return advice.Do("give up its disk, whose copies are missing already").Plugin(r.Namespace, "%s --one-copy-fewer", r.request())
+}
+
 // DataAtRisk says what to do about PGs that need the OSD. running is whether any OSD on the device runs.
 func (r Remedies) DataAtRisk(running bool) advice.Remedy {
 	startOthers := advice.Do("start any other OSD that is down")

@@ -49,6 +49,8 @@ func (s State) planCompletion(phase cephv1.OSDReplacementPhase) Action {
 		return s.wait(phase, "WeightUnknown", "the OSD is up and in; its CRUSH weight cannot be determined yet: "+s.WeightProblem)
 	case s.DesiredWeight > 0:
 		return s.do(SetCrushWeight, phase, fmt.Sprintf("setting the OSD's CRUSH weight to %.5f", s.DesiredWeight))
+	case s.UntriedWeight > 0:
+		return s.do(RecordWeight, phase, "checking that the PGs of its CRUSH weight fit on the smaller disk")
 	case s.lacksOverrideWeight():
 		return s.do(SetOverrideWeight, phase, fmt.Sprintf("restoring the OSD's override weight %g", s.Saved.Before.Reweight))
 

@@ -262,6 +262,8 @@ type State struct {
 	MinSize uint64
 	// NodeProblem explains why the node cannot run Jobs.
 	NodeProblem string
+	// NodeCordoned is true if the node is cordoned, and so is not scanned.
+	NodeCordoned bool
 	// NodeGone is true if a live read shows that the Node was deleted, or is unreachable and declared gone.
 	// It is only checked when needed.
 	NodeGone bool
@@ -277,6 +279,8 @@ type State struct {
 	// is not known yet.
 	DesiredWeight float64
 	WeightProblem string
+	// UntriedWeight is the CRUSH weight of a new OSD on a smaller disk if its trial has not begun, and otherwise 0.
+	UntriedWeight float64
 
 	PVCs PVCs
 

@@ -49,6 +49,9 @@ func TestDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
 		Names: map[string]any{
 			"acceptLoss":    spec.AcceptLoss.Added(spec.MetadataConfirmation(0)),
+			"byUser":        spec.Confirmation(0),
+			"bySwap":        spec.AutoReplace,
+			"lossOfDisk":    spec.AcceptLoss.Added(spec.Confirmation(0)),
 			"prepareJob":    spec.MakeName(0),
 			"oneCopyFewer":  spec.OneCopyFewer.Added(spec.Confirmation(0)),
 			"oneCopyFewer2": spec.OneCopyFewer.Added(spec.Confirmation(2)),

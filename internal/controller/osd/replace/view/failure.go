@@ -8,15 +8,16 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -37,6 +38,7 @@ import (
 //
 //   - Its disk has left its node.
 //   - Its pod has been failing for DeadAfter on a node that is in service, and nothing but the disk explains that.
+//   - It was already down when the user requested its replacement, and has not run since.
 
 // DeadAfter is how long an OSD whose disk is still there must fail before it counts as dead. A long log replay takes minutes.
 const DeadAfter = 5 * time.Minute
@@ -85,8 +87,12 @@ func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node
 		return failure.excused(), nil
 	}
 
+	if v.givenUpByUser(id) {
+		return failure.withLiveness(plan.Dead, ""), nil
+	}
+
 	if ptr.Deref(deployment.Spec.Replicas, 1) == 0 {
-		return v.failureOfStopped(failure, id, v.diskGone(node, disk)), nil
+		return v.failureOfStopped(failure, id, DiskGone(v.Reports[spec.StatusMap(node)], disk)), nil
 	}
 
 	var err error
@@ -98,7 +104,7 @@ func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node
 	// A user who accepts the loss of the OSD's data has declared it dead, whatever else may keep it down.
 	excused := failure.Excuse != nil && v.Consent([]int{id}) != spec.AcceptLoss
 	nodeAway := hasNode && failure.NodeReadySince == nil
-	since := failingSince(deployment, pods, failure.NodeReadySince)
+	since := FailingSince(deployment, pods, failure.NodeReadySince)
 	osd, _ := v.OSDMap.Find(id)
 	if outSince, recorded := failure.OutSince(deployment, osd.UpFrom); recorded && outSince.Before(since) {
 		since = outSince // an automatic removal has watched it fail, perhaps in earlier pods
@@ -111,14 +117,47 @@ func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node
 	case !nodeAway && !failedRecently && !excused:
 		failure.Since = &since
 		return failure.withLiveness(plan.Dead, ""), nil
-	case v.diskGone(node, disk):
+	case DiskGone(v.Reports[spec.StatusMap(node)], disk):
 		return failure.withLiveness(plan.Dead, ""), nil
 	case nodeAway:
 		return failure.withLiveness(plan.NodeAway, "node "+node+" is not ready, is cordoned or is in maintenance"), nil
+	case failedRecently && excused:
+		// No time is promised, because waiting does not make an OSD with an excuse count as dead.
+		return failure.withLiveness(plan.Undecided, failure.Excuse.Message), nil
 	case failedRecently:
-		return failure.withLiveness(plan.Undecided, "it counts as dead if it is still down at "+since.Add(DeadAfter).UTC().Format("15:04:05")+" UTC"), nil
+		return failure.withLiveness(plan.Undecided, "it counts as dead if its pod is still failing at "+since.Add(DeadAfter).UTC().Format("15:04:05")+" UTC"), nil
 	}
 	return failure.excused(), nil
+}
+
+// givenUpByUser reports whether the user has requested the replacement of OSD id while it was down, and it has not run since.
+// Such a request takes no copy away, so it does not matter why the OSD is down.
+func (v *View) givenUpByUser(id int) bool {
+	deployment := v.Deployments[id]
+	byUser := slices.Contains(spec.Requests(deployment.Annotations), spec.Replace) && !spec.Replace.Automatic(deployment)
+
+	// Data that has no other copy is never given up in a hurry.
+	if !byUser || spec.ConsentOf(deployment.Annotations, id) == spec.AcceptLoss {
+		return false
+	}
+
+	boot := v.DownSinceBoot(id)
+	saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], id)
+	if saved != nil {
+		boot = saved.DownSinceBoot
+	}
+	osd, _ := v.OSDMap.Find(id)
+	return err == nil && boot != nil && *boot == osd.UpFrom
+}
+
+// DownSinceBoot returns plan.SavedState.DownSinceBoot for a request that is accepted now. It returns nil if the request has been
+// refused before, because the OSD may have worked when it was made.
+func (v *View) DownSinceBoot(id int) *int {
+	if v.AnyRuns([]int{id}) || v.Deployments[id].Annotations[names.ReplaceRefusedAnnotation] != "" {
+		return nil
+	}
+	osd, _ := v.OSDMap.Find(id)
+	return &osd.UpFrom
 }
 
 // OutSince returns since when an OSD has been down and out on a ready node: the later of the time in
@@ -167,9 +206,9 @@ func (v *View) failureOfStopped(failure Failure, id int, diskGone bool) Failure 
 	return failure
 }
 
-// failingSince returns since when an OSD has been trying to run on its node. A new pod and a reboot each give the OSD
+// FailingSince returns since when an OSD has been trying to run on its node. A new pod and a reboot each give the OSD
 // its time to start again.
-func failingSince(deployment *appsv1.Deployment, pods []corev1.Pod, nodeReadySince *time.Time) time.Time {
+func FailingSince(deployment *appsv1.Deployment, pods []corev1.Pod, nodeReadySince *time.Time) time.Time {
 	times := []time.Time{ptr.Deref(nodeReadySince, time.Time{}), deployment.CreationTimestamp.Time}
 	for _, pod := range pods {
 		times = append(times, pod.CreationTimestamp.Time)
@@ -189,10 +228,9 @@ func failingSince(deployment *appsv1.Deployment, pods []corev1.Pod, nodeReadySin
 	return slices.MaxFunc(times, time.Time.Compare)
 }
 
-// diskGone reports whether the last device scan of a node lacks a disk. It is false for a disk without a serial number, which
-// cannot be recognized.
-func (v *View) diskGone(node string, disk wire.Part) bool {
-	report := v.Reports[spec.StatusMap(node)]
+// DiskGone reports whether the last device scan of a node lacks a disk. It is false for a disk without a serial number, which
+// cannot be recognized. report is the node's report, or nil.
+func DiskGone(report *corev1.ConfigMap, disk wire.Part) bool {
 	if report == nil || disk.Serial == "" {
 		return false
 	}
@@ -253,8 +291,8 @@ func (v *View) excuse(ctx context.Context, id int, pods []corev1.Pod) (*cephv1.P
 	switch {
 	case pvc != "" && !v.unlockable.Has(pvc):
 		return &cephv1.Problem{Message: osdkey.Unavailable}, nil
-	case v.keptDown.Has(id):
-		return &cephv1.Problem{Message: "Ceph's flag noup keeps it down", Remedy: advice.Do("unset the flag")}, nil
+	case v.keptDown[id] != nil:
+		return v.keptDown[id], nil
 	}
 
 	excuse := cmp.Or(diagnose.Deployment(deployment, nil), excuseOfPods(deployment, pods))
@@ -291,37 +329,51 @@ func excuseOfPods(deployment *appsv1.Deployment, pods []corev1.Pod) *cephv1.Prob
 	return excuse
 }
 
-// readKeptDown returns the OSDs that are down and cannot boot, because the flag noup is set on the cluster,
-// or on the OSD, its device class or a CRUSH bucket above it.
-func (v *View) readKeptDown(ctx context.Context) (sets.Set[int], error) {
-	osdMap := v.OSDMap
-	noUp := func(flags []string) bool { return slices.Contains(flags, "noup") }
-
+// readKeptDown returns the result of KeptDown.
+func (v *View) readKeptDown(ctx context.Context) (map[int]*cephv1.Problem, error) {
 	// The tree is large, and only the flag of a bucket or class needs it.
-	var tree cephosd.Tree
-	groupFlags := slices.AppendSeq(slices.Collect(maps.Values(osdMap.CrushNodeFlags)), maps.Values(osdMap.DeviceClassFlags))
-	if slices.ContainsFunc(groupFlags, noUp) {
-		var err error
-		tree, err = cephosd.New(v.Cluster.Ceph).Tree(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("reading the OSD tree: %w", err)
-		}
+	groupFlags := slices.AppendSeq(slices.Collect(maps.Values(v.OSDMap.CrushNodeFlags)), maps.Values(v.OSDMap.DeviceClassFlags))
+	if !slices.ContainsFunc(groupFlags, hasNoUp) {
+		return KeptDown(v.Namespace, v.OSDMap, cephosd.Tree{}), nil
 	}
 
-	locations := tree.Locations()
-	keptDown := sets.New[int]()
+	tree, err := cephosd.New(v.Cluster.Ceph).Tree(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("reading the OSD tree: %w", err)
+	}
+	return KeptDown(v.Namespace, v.OSDMap, tree), nil
+}
+
+func hasNoUp(flags []string) bool { return slices.Contains(flags, "noup") }
+
+// KeptDown returns a problem for each OSD that is down and cannot boot, because the flag noup is set on the cluster, or on the
+// OSD, its device class or a CRUSH bucket above it.
+func KeptDown(namespace string, osdMap cephosd.Map, tree cephosd.Tree) map[int]*cephv1.Problem {
+	locations := sync.OnceValue(tree.Locations)
+	keptDown := map[int]*cephv1.Problem{}
 	for _, osd := range osdMap.OSDs {
 		if osd.Up {
 			continue
 		}
+
 		node, _ := tree.OSD(osd.ID)
-		flags := slices.Concat(osdMap.FlagsSet, osd.State, osdMap.DeviceClassFlags[node.DeviceClass])
-		for _, bucket := range locations[osd.ID] {
-			flags = append(flags, osdMap.CrushNodeFlags[bucket]...)
+		groups := map[string][]string{ceph.OSDName(osd.ID): osd.State, node.DeviceClass: osdMap.DeviceClassFlags[node.DeviceClass]}
+		for _, bucket := range locations()[osd.ID] {
+			groups[bucket] = osdMap.CrushNodeFlags[bucket]
 		}
-		if noUp(flags) {
-			keptDown.Insert(osd.ID)
+
+		var remedy advice.Remedy
+		if hasNoUp(osdMap.FlagsSet) {
+			remedy = advice.Do("unset the flag").Plugin(namespace, "ceph osd unset noup")
+		}
+		for _, group := range slices.Sorted(maps.Keys(groups)) {
+			if hasNoUp(groups[group]) {
+				remedy = remedy.Then("unset the flag of %s", group).Plugin(namespace, "ceph osd unset-group noup %s", group)
+			}
+		}
+		if len(remedy) > 0 {
+			keptDown[osd.ID] = &cephv1.Problem{Message: "Ceph's flag noup keeps it down", Remedy: remedy}
 		}
 	}
-	return keptDown, nil
+	return keptDown
 }

@@ -95,7 +95,7 @@ type View struct {
 	resolver *selection.Resolver
 	selected map[string]string
 	// keptDown holds the OSDs that the flag noup keeps down. It is read on first use.
-	keptDown sets.Set[int]
+	keptDown map[int]*cephv1.Problem
 	// unlockable holds the encrypted PVCs whose key is available. It is read from cache, together with keptDown.
 	unlockable sets.Set[string]
 	cache      client.Reader

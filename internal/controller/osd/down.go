@@ -1,0 +1,200 @@
+package osd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/daemons/rollout"
+	"github.com/castellan-storage/castellan/internal/health"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/osd/inventory"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
+)
+
+// This file explains why an OSD that should run is down.
+
+// restartTime is how long a pod may fail, or run without its OSD being up, before that counts as more than a restart.
+const restartTime = time.Minute
+
+// downOSD is what is known about one OSD that is down.
+type downOSD struct {
+	inventory.OSD
+	id       int
+	cl       *cephv1.CephCluster
+	observed *DaemonObserved
+	// pod is the OSD's newest pod, or nil. node is the name of the OSD's node, or "" for a portable OSD that has none.
+	pod  *corev1.Pod
+	node string
+	// downFor is how long the OSD has been trying to run.
+	downFor time.Duration
+}
+
+// causesOfDownOSD lists the possible causes. Each returns nil if it does not apply, and hides those that follow it.
+var causesOfDownOSD = []func(downOSD) *cephv1.Problem{downOSD.nodeAway, downOSD.diskMissing, downOSD.volumeMissing, downOSD.podFails, downOSD.notBooting}
+
+// whyDown returns why OSD id, which has a Deployment, is down. The result's severity is Waiting unless a person must act.
+func (s *DaemonObserved) whyDown(cl *cephv1.CephCluster, id int) *cephv1.Problem {
+	osd := downOSD{OSD: s.OSDs[id], id: id, cl: cl, observed: s}
+	osd.node = osd.CurrentDisk().Node
+	if pods := s.DownPods[id]; len(pods) > 0 {
+		osd.pod = new(slices.MaxFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) }))
+		osd.node = cmp.Or(osd.pod.Spec.NodeName, osd.node)
+	}
+	_, nodeReadySince := kube.NodeReadiness(s.Nodes[osd.node])
+	osd.downFor = s.Now.Sub(view.FailingSince(osd.Workload.Deployment, s.DownPods[id], &nodeReadySince))
+
+	for _, cause := range causesOfDownOSD {
+		if problem := cause(osd); problem != nil {
+			return problem
+		}
+	}
+	return &cephv1.Problem{Severity: cephv1.Waiting, Message: "it is starting"}
+}
+
+func (o downOSD) nodeAway() *cephv1.Problem {
+	node := o.observed.Nodes[o.node]
+	switch {
+	case o.node == "" || (node != nil && kube.NodeReady(node)):
+		return nil
+	case slices.Contains(downtime.Nodes(o.cl), o.node):
+		return &cephv1.Problem{Severity: cephv1.Waiting, Message: "its node " + o.node + " is in maintenance"}
+	}
+	return &cephv1.Problem{
+		Severity: cephv1.Blocked, Message: "its node " + o.node + " is not ready",
+		Remedy: advice.Do("bring node %s back", o.node).
+			Then("only if it is gone for good, remove it with its OSDs").Plugin(o.cl.Namespace, "node remove %s", o.node),
+	}
+}
+
+func (o downOSD) diskMissing() *cephv1.Problem {
+	report := o.observed.Reports[spec.StatusMap(o.node)]
+	disk := o.CurrentDisk().Data
+	if o.Workload.OnPVC || report == nil {
+		return nil
+	}
+
+	// The user may have pulled the wrong disk, so the remedy is left to the condition DiskSwapped, which considers that.
+	swaps, _ := reports.Swaps(report) // an unreadable report shows no swap
+	if swaps.Swapped[o.id].UUID == o.Ceph.UUID {
+		return &cephv1.Problem{Severity: cephv1.Waiting, Message: "its disk has been swapped"}
+	}
+
+	if !view.DiskGone(report, disk) {
+		return nil
+	}
+	return &cephv1.Problem{
+		Severity: cephv1.Blocked, Message: fmt.Sprintf("node %s no longer has its disk (serial %s)", o.node, disk.Serial),
+		Remedy: advice.Do("if the disk still works, reconnect it").Otherwise(o.replace("replace it")),
+	}
+}
+
+func (o downOSD) volumeMissing() *cephv1.Problem {
+	volumes := o.Workload.Record.Volumes
+	if volumes == nil {
+		return nil
+	}
+
+	// The old PVCs are kept unless the OSD has been drained, so this remedy loses nothing if the volume was only unreachable.
+	replace := o.replace("if the volume is gone for good, give the OSD a new one")
+	for _, name := range volumes.All() {
+		if pvc := o.observed.Sets.PVCs[name]; pvc != nil && pvc.Status.Phase == corev1.ClaimLost {
+			return &cephv1.Problem{Severity: cephv1.Blocked, Message: "the volume of its PVC " + name + " is gone", Remedy: replace}
+		}
+	}
+
+	failure := o.observed.VolumeFailures[o.id]
+	if failure == "" {
+		return nil
+	}
+
+	// A volume that moves with its pod fails to attach for a while, too.
+	return &cephv1.Problem{
+		Severity: o.blockedUnlessRestarting(), Remedy: replace,
+		Message: fmt.Sprintf("the volume of its PVC %s is missing on node %s: %s", volumes.Data, o.node, failure),
+	}
+}
+
+func (o downOSD) podFails() *cephv1.Problem {
+	problem := diagnose.Deployment(o.Workload.Deployment, o.observed.DownPods[o.id])
+	if problem == nil {
+		return nil
+	}
+
+	// Without a known cause, the pod may only have started while its predecessor still had the disk.
+	if len(problem.Remedy) > 0 {
+		problem.Severity = cephv1.Blocked
+		return problem
+	}
+	problem.Severity = o.blockedUnlessRestarting()
+	problem.Remedy = o.replace("if its disk or volume has failed or is gone, replace it")
+	return problem
+}
+
+// notBooting explains an OSD that is down although nothing is known to be wrong with its pod.
+func (o downOSD) notBooting() *cephv1.Problem {
+	if noUp := o.observed.KeptDown[o.id]; noUp != nil {
+		return &cephv1.Problem{Severity: cephv1.Blocked, Message: noUp.Message, Remedy: noUp.Remedy}
+	}
+
+	runs := o.pod != nil && o.pod.Status.Phase == corev1.PodRunning && o.pod.DeletionTimestamp == nil
+	if !runs || o.downFor < restartTime || rollout.AwaitsStartupProbe(o.Workload.Deployment, o.observed.DownPods[o.id]) {
+		return nil
+	}
+
+	remedy := advice.Do("check the network of node %s: %s must be open to all nodes, with the same MTU; if they are, the node or its disk is stalling",
+		o.node, advice.Text(health.OSDPorts))
+	if hours := o.cl.Spec.Storage.FlappingRestartIntervalHours; hours > 0 {
+		remedy = remedy.Then("spec.storage.flappingRestartIntervalHours keeps a flapping OSD down for %d hours; to end that pause, delete its pod", hours).
+			Kubectl(o.cl.Namespace, "delete pod %s", o.pod.Name)
+	}
+	return &cephv1.Problem{Severity: cephv1.Blocked, Message: "its pod runs on node " + o.node + ", but Ceph does not hear from it", Remedy: remedy}
+}
+
+func (o downOSD) replace(step advice.Text) advice.Remedy {
+	return advice.Do(step).Plugin(o.cl.Namespace, "osd replace %d", o.id)
+}
+
+func (o downOSD) blockedUnlessRestarting() cephv1.Severity {
+	if o.downFor < restartTime {
+		return cephv1.Waiting
+	}
+	return cephv1.Blocked
+}
+
+// maxVolumeFailure limits the kubelet's text in a problem, in bytes.
+const maxVolumeFailure = 300
+
+// readVolumeFailures sets observed.VolumeFailures. Only an event says that a pod cannot get its volume.
+func (c *Daemons) readVolumeFailures(ctx context.Context, observed *DaemonObserved) error {
+	observed.VolumeFailures = map[int]string{}
+	for id, pods := range observed.DownPods {
+		pod := &pods[0]
+		if !observed.OSDs[id].Workload.OnPVC || pod.Spec.NodeName == "" || diagnose.Started(pod) {
+			continue
+		}
+
+		events, err := kube.List(ctx, c.Live, &corev1.EventList{}, client.InNamespace(pod.Namespace), client.MatchingFields{"involvedObject.uid": string(pod.UID)})
+		if err != nil {
+			return fmt.Errorf("listing the events of pod %s: %w", pod.Name, err)
+		}
+		for _, event := range events.Items {
+			if event.Reason == "FailedMapVolume" || event.Reason == "FailedAttachVolume" {
+				observed.VolumeFailures[id] = kit.Clip(event.Message, maxVolumeFailure)
+			}
+		}
+	}
+	return nil
+}
