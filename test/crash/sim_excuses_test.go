@@ -40,7 +40,6 @@ var (
 	// Something bad happens that the operator could not prevent.
 	staleBudget     = newExcuse("stale-budget")
 	filledByOthers  = newExcuse("filled-by-others")
-	unevenFill      = newExcuse("uneven-fill")
 	crushHostUnsafe = newExcuse("crush-host")
 
 	// A person has to follow the advice in the status.

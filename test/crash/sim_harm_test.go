@@ -38,19 +38,28 @@ func (s *simulation) judgeStall(subject string, stall error) error {
 	return nil
 }
 
-// lastingFaults returns a pattern for each dead or cordoned node, lost disk and crashed mon. The pattern matches a message
-// that names the fault, or an OSD that is down because of it.
+// lastingFaults returns a pattern for each node that is dead, cordoned or in maintenance, each lost disk and each crashed mon.
+// The pattern matches a message that names the fault, or an OSD that is down because of it.
 func (s *simulation) lastingFaults() []*regexp.Regexp {
 	var faults []*regexp.Regexp
 	add := func(words ...string) {
 		faults = append(faults, regexp.MustCompile(`\b(`+strings.Join(words, "|")+`)\b`))
 	}
 
+	cl, err := s.getCluster(s.ctx)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+
 	for _, node := range s.nodes() {
-		if !s.deadNodes[node] && !s.unschedulable[node] {
+		maintained := cl.Annotations[names.NodeMaintenanceAnnotation] == node
+		if !s.deadNodes[node] && !s.unschedulable[node] && !maintained {
 			continue
 		}
 		words := []string{node}
+		if maintained {
+			words = append(words, "node maintenance")
+		}
 		for _, o := range s.osds() {
 			if spec.HostOf(o.Deployment) == node && !slices.Contains(s.ceph.RunningOSDs(), o.id) {
 				words = append(words, ceph.OSDName(o.id))

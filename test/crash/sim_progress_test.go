@@ -413,6 +413,8 @@ func (v survey) updateTasks() (tasks []task) {
 			upgradeOrder.when(earlierTypeIsOld),
 			needed,
 			inMaintenance.when(isMon && v.awaitsMon()),
+			// A mon could not start again on a node that its placement excludes. The rule mons-converge demands its move.
+			nodeTakesNoPods.when(isMon && p.Spec.NodeName == nodeWithoutMons(v.cluster)),
 			// Ceph needs every mon upgraded first, and the rule mons-converge demands the missing one.
 			monMissing.when(!isMon && oldImage(p) && len(v.inQuorum) < v.monCount),
 			osdFull.when(oldImage(p) && v.anyOSDFull()),

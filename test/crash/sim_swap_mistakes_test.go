@@ -229,32 +229,11 @@ func (s *simulation) checkNearfull() error {
 		return nil
 	}
 
-	if s.excused(unevenFill.when(s.isUnevenlyFilled(usage, 100*m.NearfullRatio))) {
-		return nil
-	}
-
 	p.nearfullRounds++
 	if p.nearfullRounds > nearfullLimit {
 		return fmt.Errorf("rule below-nearfull: the operator has filled an OSD; osd.%d is %.0f %% full; %s\n%s", usage.Nodes[i].ID, usage.Nodes[i].Utilization, s.ceph, s.conditions())
 	}
 	return nil
-}
-
-// isUnevenlyFilled reports whether only much smaller new disks are nearfull, by little, and to no harm. nearfull is in percent.
-func (s *simulation) isUnevenlyFilled(usage cephosd.Usage, nearfull float64) bool {
-	const unevenPoints = 3
-	for _, o := range usage.Nodes {
-		excess := o.Utilization - nearfull
-		// The disk was swapped, and has less than two thirds of the average size.
-		muchSmaller := s.swaps.ports[o.ID] != 0 && 3*o.KB*int64(len(usage.Nodes)) < 2*usage.Summary.TotalKB
-		if excess > unevenPoints || (excess > 0 && !muchSmaller) {
-			return false
-		}
-	}
-
-	// The check of the disk's size was right only if an even distribution fits, and no recovery or write lacks room.
-	fitsEvenly := usage.Summary.AverageUtilization <= nearfull
-	return fitsEvenly && !s.anyPG("toofull") && !slices.ContainsFunc(s.ceph.Pools(), s.ceph.WritesStop)
 }
 
 // A replacement keeps all rules although the user leaves, pulls the wrong disk, or loses a second disk.
