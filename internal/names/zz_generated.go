@@ -9,6 +9,7 @@ var conditions = []condition{
 	{"Deleting", "info", false},
 	{"DeletionIsBlocked", "problem", false},
 	{"SettingsIgnored", "problem", false},
+	{"CephSettingsApplied", "healthy", false},
 	{"OperatorConflict", "problem", false},
 	{"CertificateExpiring", "problem", false},
 	{"OSDsUp", "healthy", true},
