@@ -96,7 +96,9 @@ func (p *run) checkDependents(ctx context.Context) (*deletion, error) {
 		if err != nil {
 			return nil, fmt.Errorf("listing dependents of kind %s: %w", KindOf(dep.Object), err)
 		}
-		found.Add(Blocker{Kind: KindOf(dep.Object), Names: names, Empty: !dep.HoldsData, Keep: CopyOutOrRetain})
+
+		// Deleting a dependent loses no data, because its own finalizer waits for that.
+		found.Add(Blocker{Kind: KindOf(dep.Object), Names: names, Empty: true})
 	}
 
 	if hasFinder {

@@ -218,8 +218,6 @@ type Dependent struct {
 	Object Object
 	// Parents returns the keys of the primary resources that an object needs.
 	Parents kube.MapFunc
-	// HoldsData means that deleting one loses data, unless its reclaim policy is Retain.
-	HoldsData bool
 	// AnyNamespace also searches the other namespaces in the cache.
 	AnyNamespace bool
 }

@@ -69,6 +69,11 @@ func BySeverity(a, b cephv1.Problem) int {
 // severityRank leaves out Waiting, which ranks like an unset severity.
 var severityRank = map[cephv1.Severity]int{cephv1.Warning: 1, cephv1.Blocked: 2, cephv1.Outage: 3}
 
+// IsError reports whether a problem is a failed reconcile, which kit retries.
+func IsError(problem cephv1.Problem) bool {
+	return problem.Reason == ReasonFailed || problem.Reason == ReasonPanic
+}
+
 // problems returns what keeps a reconcile from being done, the main problem first.
 func (r runResult) problems() []cephv1.Problem {
 	switch r.outcome {
@@ -137,9 +142,9 @@ func (p *run) setProblems(status map[string]any, result runResult) error {
 }
 
 // continues reports whether a problem is the same as an earlier one, and so keeps its time. For work in progress, a new
-// message is progress.
+// message is progress. That of an error is not, because it may differ only in a port or the ID of a request.
 func continues(problem, earlier cephv1.Problem) bool {
 	identity := func(p cephv1.Problem) [4]string { return [4]string{p.Type, p.Reason, p.Subject, string(p.Severity)} }
-	hasProgressed := problem.Severity == cephv1.Waiting && problem.Message != earlier.Message
+	hasProgressed := problem.Severity == cephv1.Waiting && !IsError(problem) && problem.Message != earlier.Message
 	return identity(problem) == identity(earlier) && !hasProgressed
 }

@@ -111,6 +111,8 @@ func TestSinceIsTheBeginningOrTheLastProgress(t *testing.T) {
 		{"another message", cephv1.Problem{Reason: "A", Severity: cephv1.Blocked, Message: "1 left"}, 4},
 		{"another subject", cephv1.Problem{Reason: "A", Severity: cephv1.Blocked, Subject: "osd.1"}, 6},
 		{"another reason", cephv1.Problem{Reason: "B", Severity: cephv1.Blocked, Subject: "osd.1"}, 7},
+		{"an error", cephv1.Problem{Reason: ReasonFailed, Message: "port 1"}, 8},
+		{"its text varies", cephv1.Problem{Reason: ReasonFailed, Message: "port 2"}, 8},
 	} {
 		if got := store(t, status, "osd", int64(second+1), waitingFor(step.problem))[0].Since.Unix(); got != step.wantSince {
 			t.Errorf("%s: since second %d, want %d", step.name, got, step.wantSince)

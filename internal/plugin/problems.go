@@ -27,6 +27,10 @@ func ConditionProblems(obj client.Object, condition cephv1.Condition) []cephv1.P
 
 // InProgress reports whether a problem is work that needs nobody's help so far. Its remedy is then not to be shown.
 func InProgress(problem cephv1.Problem, now time.Time) bool {
+	// A retry soon ends a passing error. One that lasts is no work in progress.
+	if kit.IsError(problem) {
+		return problem.Severity == cephv1.Waiting && now.Sub(problem.Since.Time) < time.Minute
+	}
 	return problem.Severity == cephv1.Waiting && !kit.Stalled(problem.Since.Time, now)
 }
 

@@ -3,6 +3,7 @@ package v1
 import (
 	"cmp"
 	"strings"
+	"unicode"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -68,11 +69,15 @@ func (p Problem) Because(cause *Problem) Problem {
 	return p
 }
 
-var subjectSeparators = strings.NewReplacer(".", " ", "/", " ")
+// words returns the words and numbers of a text, with a space before and after each.
+func words(text string) string {
+	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	return " " + strings.Join(strings.FieldsFunc(text, isSeparator), " ") + " "
+}
 
 // Statement returns the message. It puts the subject in front, unless the message already names it, as "mon c" names mon.c.
 func (p Problem) Statement() string {
-	if strings.Contains(subjectSeparators.Replace(p.Message), subjectSeparators.Replace(p.Subject)) {
+	if p.Subject == "" || strings.Contains(words(p.Message), words(p.Subject)) {
 		return p.Message
 	}
 	return p.Subject + ": " + p.Message
