@@ -359,7 +359,10 @@ func TestRebuildBadInput(t *testing.T) {
 			step.wantNoneDestroyed(),
 		)),
 		"an OSD that only restarts": onThreeDisks(
-			damageAndRequestRebuild,
+			steps(
+				step.requestRebuildOnSameDisk(2), // while the OSD still works
+				step.damageStore(2),
+			),
 			steps(repair),
 			step.waitMinutes(6),
 			steps(
@@ -477,7 +480,7 @@ func TestRebuildBadInput(t *testing.T) {
 			damageAndRequestRebuild,
 			step.waitMinutes(6),
 			steps(
-				step.wantPhase(2, cephv1.OSDReplacementProvisioning, "to swap it"),
+				step.wantPhase(2, cephv1.OSDReplacementProvisioning, "swap it: kubectl castellan -n rook-ceph osd replace 2"),
 				swapInstead(2),
 				step.insertNewDisk("n3"),
 			),
