@@ -288,7 +288,7 @@ func TestDeletionIsBlockedWhileInUse(t *testing.T) {
 		ct.Create(volume("ours", gatewayB)),
 		ct.Create(volume("theirs", gatewayA+"-a")),
 		ct.Delete(newGateway()),
-		blocked("PersistentVolume ours ("),
+		blocked("PersistentVolume ours; 2 NVMe namespaces"),
 
 		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Namespaces: 3}, gatewayA),
 		ct.Delete(volume("ours", "")),
@@ -306,11 +306,11 @@ func TestDeletionIsBlockedWhileInUse(t *testing.T) {
 		blocked("2 NVMe namespaces"),
 
 		ct.Create(volume("ours", gatewayB)),
-		blocked("PersistentVolume ours ("),
+		blocked("PersistentVolume ours; 2 NVMe namespaces"),
 		blocked("2 NVMe namespaces"),
 
 		ct.Edit(newGateway(), func(gw *gateway) { gw.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"} }),
-		blocked("PersistentVolume ours ("),
+		blocked("PersistentVolume ours; 2 NVMe namespaces"),
 
 		ct.Delete(volume("ours", "")),
 		ct.Gone(newGateway()),

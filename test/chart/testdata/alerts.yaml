@@ -363,7 +363,7 @@ tests:
           - exp_labels: {name: OSD_DOWN, cluster: rook-ceph, namespace: rook-ceph, oid: 1.3.6.1.4.1.50495.1.2.1.4.2, severity: warning, type: ceph_default}
             exp_annotations:
               summary: "An OSD is down (osd.1 on node1, osd.2 on node2)"
-              description: "An OSD is down (osd.1 on node1, osd.2 on node2). Find out whether the node, pod or disk has failed: https://github.com/castellan-storage/castellan/blob/main/docs/operations/troubleshooting.md#an-osd-is-down"
+              description: "An OSD is down (osd.1 on node1, osd.2 on node2). Bring the OSD back, or replace its disk; see https://github.com/castellan-storage/castellan/blob/main/docs/operations/troubleshooting.md#an-osd-is-down"
               runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosddown
       - alertname: CephOSDNearFull
         eval_time: 8m
@@ -371,7 +371,7 @@ tests:
           - exp_labels: {name: OSD_NEARFULL, cluster: rook-ceph, namespace: rook-ceph, oid: 1.3.6.1.4.1.50495.1.2.1.4.3, severity: warning, type: ceph_default}
             exp_annotations:
               summary: "An OSD is nearly full (fullest: osd.0 on node0)"
-              description: "An OSD is nearly full (fullest: osd.0 on node0). Add a disk, or free space: https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md"
+              description: "An OSD is nearly full (fullest: osd.0 on node0). Free space, or add a disk to each host, before spec.storage.fullRatio blocks all writes; see https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md; to find the largest volumes: kubectl castellan volume ls"
               runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdnearfull
       - alertname: CephPoolFull
         eval_time: 8m
@@ -379,7 +379,7 @@ tests:
           - exp_labels: {name: POOL_FULL, cluster: rook-ceph, namespace: rook-ceph, oid: 1.3.6.1.4.1.50495.1.2.1.9.1, severity: critical, type: ceph_default}
             exp_annotations:
               summary: "A full pool blocks writes (fullest: limited)"
-              description: "A full pool blocks writes (fullest: limited). Raise the pool's quota if it has reached it. Otherwise add a disk, or make room to delete: https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md#the-cluster-is-full"
+              description: "A full pool blocks writes (fullest: limited). If the pool has reached its quota, raise quotas in its spec; otherwise stop the applications that write, and raise spec.storage.fullRatio by 0.01 but not above 0.96, so that deletions work; then free space or add disks, and lower the ratio again; see https://github.com/castellan-storage/castellan/blob/main/docs/guides/reclaim-space.md; to find the largest volumes: kubectl castellan volume ls"
               runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolfull
       - alertname: CephNodeNetworkBondDegraded
         eval_time: 8m
