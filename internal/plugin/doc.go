@@ -1,5 +1,5 @@
 // Package plugin holds what the commands of kubectl castellan share: finding the cluster and its operator, waiting,
-// confirming and printing. Each command is in the subpackage of its name, and its flags are in cmd/kubectl-castellan.
+// confirming and printing. Each command is in the subpackage of its name, and its flags are in package commands.
 //
 // Every request carries the caller's credentials. Ceph is reached through the operator's pod; see
 // package remote. Decisions are left to the operator: the plugin rejects a request only if the

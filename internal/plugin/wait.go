@@ -46,6 +46,9 @@ func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (strin
 			}
 		}
 
+		if p.BetweenPolls != nil {
+			p.BetweenPolls()
+		}
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("waiting for %s: %w", awaited, context.Cause(ctx))
