@@ -225,20 +225,22 @@ func removeDeletionFromStatus(obj *resource) {
 	unstructured.RemoveNestedField(obj.Object, "status", "observedGeneration")
 	unstructured.RemoveNestedField(obj.Object, "status", "components")
 
-	conditions, found, _ := unstructured.NestedSlice(obj.Object, "status", "conditions")
-	if !found {
-		return
-	}
-	conditions = slices.DeleteFunc(conditions, func(condition any) bool {
-		fields, _ := condition.(map[string]any)
-
-		// The copy starts at generation 1. The field is reset and not removed, because the operator would not rewrite a missing one.
-		if fields["observedGeneration"] != nil {
-			fields["observedGeneration"] = int64(1)
+	for _, list := range []string{"conditions", "problems"} {
+		entries, found, _ := unstructured.NestedSlice(obj.Object, "status", list)
+		if !found {
+			continue
 		}
-		return strings.Contains(fmt.Sprint(fields["type"]), "Delet") // as in Deleting and DeletionIsBlocked
-	})
-	_ = unstructured.SetNestedSlice(obj.Object, conditions, "status", "conditions") // the path exists
+		entries = slices.DeleteFunc(entries, func(entry any) bool {
+			fields, _ := entry.(map[string]any)
+
+			// The copy starts at generation 1. The field is reset and not removed, because the operator would not rewrite a missing one.
+			if fields["observedGeneration"] != nil {
+				fields["observedGeneration"] = int64(1)
+			}
+			return strings.Contains(fmt.Sprint(fields["type"]), "Delet") // as in Deleting and DeletionIsBlocked
+		})
+		_ = unstructured.SetNestedSlice(obj.Object, entries, "status", list) // the path exists
+	}
 }
 
 // tryCreate reports why the successor would be refused. While the old object exists, a dry run that passes everything
