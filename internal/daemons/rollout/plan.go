@@ -422,7 +422,8 @@ func notBackWait(awaited []*member) *kit.Wait {
 		Reason: ReasonNotRecovered, Message: "not back after the update: " + describe(stuck), Subject: stuck[0].Name,
 		Severity: cephv1.Blocked, For: pollBlocked,
 		Remedy: stuck[0].remedy().Otherwise(advice.Do("fix or revert the spec")).
-			Then("to continue without the daemon, label its Deployment %s", names.DoNotReconcileLabel),
+			Then("to continue without the daemon, label its Deployment").
+			Kubectl(stuck[0].Live.Namespace, "label deployment %s %s=true", stuck[0].Live.Name, names.DoNotReconcileLabel),
 	}
 }
 
