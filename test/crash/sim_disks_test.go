@@ -3,8 +3,6 @@ package crash
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,8 +12,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
@@ -157,14 +158,6 @@ func (s *simulation) chooseFailure(o osd, pick int) {
 	}
 }
 
-// The remedies that concern a new disk.
-var (
-	wipeAdvice    = regexp.MustCompile("`wipefs --all (\\S+)`")
-	namingAdvice  = regexp.MustCompile(`name it with castellan\.ceph\.io/replace-osd-with=(\S+)`)
-	choiceAdvice  = regexp.MustCompile(`not certain which disk replaces it|osd replace [\d ]+ --with /dev/\S+\x60`)
-	anotherAdvice = regexp.MustCompile(`insert a larger disk|cannot be read|input/output error`)
-)
-
 // followDiskAdvice does what the status says about each swapped disk.
 func (s *simulation) followDiskAdvice() error {
 	cl, err := s.getCluster(s.ctx)
@@ -176,87 +169,88 @@ func (s *simulation) followDiskAdvice() error {
 		node := spec.HostOf(o.Deployment)
 		disks := s.sim.Disks(node)
 		i := slices.IndexFunc(disks, func(d *sim.Disk) bool { return d.Port == s.swaps.ports[o.id] })
-		text := adviceFor(cl, o.id)
 		if i < 0 || !s.pulledDisks[o.uuid] || s.deadNodes[node] {
 			continue
 		}
 
 		// Without a serial number of its own, a disk that cannot be read looks like the dead one, and is swapped like it.
-		looksDead := text == "" || strings.HasPrefix(text, "pull the disk")
-		anonymous := s.shape.has(noSerials) || s.shape.has(slotSerials)
-		if looksDead && anonymous && disks[i].ReadError != "" {
-			text = "it cannot be read"
+		problem := diskProblem(cl, o.id)
+		looksDead := problem.Reason == "" || problem.Reason == "AwaitingSwap"
+		if looksDead && s.shape.hasAnonymousDisks() && disks[i].ReadError != "" {
+			problem = cephv1.Problem{Reason: reasonNewDiskAmbiguous, Message: "it cannot be read"}
 		}
-		if text == s.swaps.followed[o.id] {
+		if problem.String() == s.swaps.followed[o.id] {
 			continue
 		}
 
-		s.swaps.followed[o.id] = text
-		err = errors.Join(err, s.followAdviceText(text, o, node, disks[i]))
+		s.swaps.followed[o.id] = problem.String()
+		err = errors.Join(err, s.handleNewDisk(problem, o, node, disks[i]))
 	}
 	return err
 }
 
-// adviceFor returns what the status says about an OSD's new disk.
-func adviceFor(cl *cephv1.CephCluster, id int) string {
-	if storage := cl.Status.CephStorage; storage != nil {
-		for _, r := range storage.Replacements {
-			if r.ID == id {
-				return r.WaitingFor
-			}
+func (s shape) hasAnonymousDisks() bool { return s.has(noSerials) || s.has(slotSerials) }
+
+// The reasons for which a new disk needs the user.
+const (
+	reasonAwaitingRequest  = "AwaitingRequest"
+	reasonNewDiskAmbiguous = "NewDiskAmbiguous"
+	reasonDiskTooSmall     = "DiskTooSmall"
+	reasonDiskCheckFailed  = "DiskCheckFailed"
+	reasonPrepareFailed    = "PrepareFailed"
+)
+
+// diskProblem returns what the status says about an OSD's disk, which may be nothing.
+func diskProblem(cl *cephv1.CephCluster, id int) cephv1.Problem {
+	for _, r := range plugin.ReplacementsOf(cl) {
+		if r.ID == id {
+			return cephv1.Problem{Reason: r.Reason, Message: r.WaitingFor, Remedy: r.Remedy}
 		}
 	}
-
-	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDiskSwapped); c != nil {
-		return regexp.MustCompile(fmt.Sprintf("the disk of osd.%d on .*?(; the disk of osd|$)", id)).FindString(c.Message)
+	for _, problem := range kube.ProblemsOf(cl, names.ConditionDiskSwapped) {
+		if problem.Subject == ceph.OSDName(id) {
+			return problem
+		}
 	}
-	return ""
+	return cephv1.Problem{}
 }
 
-// followAdviceText does what text says about the new disk of an OSD: it wipes that disk, exchanges it, or names it in the request.
-func (s *simulation) followAdviceText(text string, o osd, node string, disk *sim.Disk) error {
-	unused := disk.OSD == nil && len(disk.Volumes) == 0
-
-	if m := wipeAdvice.FindStringSubmatch(text); m != nil {
-		s.logf("wipe %s, as advised", m[1])
-		if !disk.Matches(m[1]) || !unused {
-			return fmt.Errorf("rule harmless-advice: osd.%d: the disk to wipe is not its unused new disk: %s", o.id, text)
+// argumentOf returns the word after an option or a subcommand, in the first command of a problem's remedy that has it.
+func argumentOf(problem cephv1.Problem, option string) (argument string, found bool) {
+	for _, step := range problem.Remedy {
+		words := append(strings.Fields(step.Command), "")
+		if i := slices.Index(words, option); i >= 0 {
+			return words[i+1], true
 		}
-		return s.sim.Wipe(node, m[1])
+	}
+	return "", false
+}
+
+// handleNewDisk does what a problem asks for. The user looks at the new disk of the OSD, and wipes it, exchanges it, or names it.
+func (s *simulation) handleNewDisk(problem cephv1.Problem, o osd, node string, disk *sim.Disk) error {
+	unused := disk.OSD == nil && len(disk.Volumes) == 0
+	if link, advised := argumentOf(problem, "--all"); advised { // of wipefs
+		s.logf("wipe %s, as advised", link)
+		if !disk.Matches(link) || !unused {
+			return fmt.Errorf("rule harmless-advice: osd.%d: the disk to wipe is not its unused new disk: %s", o.id, problem)
+		}
+		return s.sim.Wipe(node, link)
 	}
 
-	if strings.Contains(text, "erase it with wipefs") && unused {
+	questioned := problem.Reason == reasonNewDiskAmbiguous || problem.Reason == reasonAwaitingRequest
+	failed := problem.Reason == reasonPrepareFailed || problem.Reason == reasonDiskCheckFailed
+	switch {
+	case !unused:
+		return nil
+	case (questioned || failed) && disk.PartTable+disk.FSType != "":
 		s.logf("find the new disk of osd.%d and wipe it, as advised", o.id)
 		return s.sim.Wipe(node, disk.Path)
-	}
+	case problem.Reason == reasonDiskTooSmall, questioned && disk.ReadError != "", failed && disk.ReadError+disk.WriteError != "":
+		return s.insertBetterDisk(problem, o, node, disk)
 
-	if anotherAdvice.MatchString(text) && unused {
-		s.logf("insert a better disk for osd.%d, as advised", o.id)
-		sizes := map[uint64]bool{}
-		for _, other := range s.nodes() {
-			for _, d := range s.sim.Disks(other) {
-				sizes[d.Size] = true
-			}
-		}
-		s.exchange(node, disk).Size = slices.Max(slices.Collect(maps.Keys(sizes)))
-
-		if !strings.Contains(text, "delete it too") {
-			return nil
-		}
-		job := &batchv1.Job{Namespace: s.ns, Name: spec.MakeName(o.id)}
-		return client.IgnoreNotFound(s.client.Delete(s.ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground)))
-	}
-
-	if m := namingAdvice.FindStringSubmatch(text); m != nil && spec.Replacing(o.Annotations) {
-		s.logf("name %s for osd.%d, as advised", m[1], o.id)
-		d := o.DeepCopy()
-		d.Annotations[names.ReplaceWithAnnotation] = m[1]
-		return s.client.Update(s.ctx, d)
-	}
-
-	// The new disk has another path than the old one had, so the status asks whether it is meant.
-	if choiceAdvice.MatchString(text) && strings.Contains(text, disk.Serial+")") && s.shape.has(movingPaths) {
-		s.logf("name %s for osd.%d, which the status has found", disk.Links[0], o.id)
+	// The new disk may have another path than the old one had, so the status asks whether it is meant.
+	case problem.Reason == reasonNewDiskAmbiguous, questioned && s.shape.has(movingPaths):
+		s.logf("name %s for osd.%d, as advised", disk.Links[0], o.id)
 		o.Deployment = o.DeepCopy()
 		o.Annotations[names.ReplaceWithAnnotation] = disk.Links[0]
 		if spec.Replacing(o.Annotations) {
@@ -265,6 +259,26 @@ func (s *simulation) followAdviceText(text string, o osd, node string, disk *sim
 		return s.request(o, spec.Replace)
 	}
 	return nil
+}
+
+// insertBetterDisk exchanges the new disk of an OSD for a sound one of the largest size.
+func (s *simulation) insertBetterDisk(problem cephv1.Problem, o osd, node string, disk *sim.Disk) error {
+	s.logf("insert a better disk for osd.%d, as advised", o.id)
+	var largest uint64
+	for _, other := range s.nodes() {
+		for _, d := range s.sim.Disks(other) {
+			largest = max(largest, d.Size)
+		}
+	}
+	s.exchange(node, disk).Size = largest
+
+	// A disk with a serial number of its own must start the next attempt by itself.
+	name, advised := argumentOf(problem, "job")
+	if !advised || !s.shape.hasAnonymousDisks() {
+		return nil
+	}
+	job := &batchv1.Job{Namespace: s.ns, Name: name}
+	return client.IgnoreNotFound(s.client.Delete(s.ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground)))
 }
 
 // Whatever disk comes from the shelf, following the status restores all copies.

@@ -351,19 +351,6 @@ func (s *simulation) cancel(o osd) error {
 	return s.client.Update(s.ctx, d)
 }
 
-// cancelBlockedRequests cancels the requests that may lack room for a drain, and those that the operator has refused. The replacement of a
-// lost disk, or one that may run with one copy fewer, needs no room and must end by itself.
-func (s *simulation) cancelBlockedRequests() (err error) {
-	for _, o := range s.cancellable() {
-		needsNoRoom := s.lostDisk(o) || o.mayLoseACopy()
-		if !needsNoRoom || o.Annotations[names.ReplaceRefusedAnnotation] != "" {
-			s.excused(requestWithdrawn)
-			err = errors.Join(err, s.cancel(o))
-		}
-	}
-	return err
-}
-
 // replaceDeadDisk requests the replacement of each lost disk, unless swapping it is enough.
 func (s *simulation) replaceDeadDisk() error {
 	for _, o := range s.osds() {

@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/testing/statustest"
+	"github.com/castellan-storage/castellan/test/lib/follow"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
@@ -177,8 +177,7 @@ func (s *simulation) isObstructed(p corev1.Pod) bool {
 // says how to try it again.
 func (v survey) moveMayHaveFailed() bool {
 	justified := v.monEdits.failedByFault || !classWorks(monClass(v.cluster))
-	held := statustest.Find(v.cluster, names.ConditionMonMoveHeld)
-	return v.monEdits.failedMove != "" && justified && held != nil && monToMove.MatchString(held.Message)
+	return v.monEdits.failedMove != "" && justified && len(commandsToRetryMove(v.cluster)) > 0
 }
 
 // moveTasks has a task for each mon that lacks the spec's StorageClass or network. usable are the nodes that have a mon or could take one.
@@ -232,23 +231,17 @@ func (s *simulation) endMonEdits() error {
 	return errors.Join(err, client.IgnoreNotFound(s.client.Delete(s.ctx, &storagev1.StorageClass{Name: ownClass})))
 }
 
-// retryMove follows the advice for a move that has failed.
-func (s *simulation) retryMove() error {
-	cl, err := s.getCluster(s.ctx)
-	if err != nil {
-		return err
+// commandsToRetryMove returns the commands of the advice for a move that has failed.
+func commandsToRetryMove(cl *cephv1.CephCluster) (commands []string) {
+	for _, problem := range kube.ProblemsOf(cl, names.ConditionMonMoveHeld) {
+		commands = append(commands, follow.Advice{Steps: problem.Remedy}.Commands()...)
 	}
-	held := statustest.Find(cl, names.ConditionMonMoveHeld)
-	if held == nil || !monToMove.MatchString(held.Message) {
-		return nil
-	}
-	return client.IgnoreNotFound(s.requestMove(monToMove.FindStringSubmatch(held.Message)[1]))
+	return commands
 }
 
-// requestMove sets the annotation that asks the operator to replace a mon.
+// requestMove sets the annotation that asks the operator to replace a mon. Unlike "mons move", it does not wait.
 func (s *simulation) requestMove(id string) error {
-	s.logf("move mon %s, as advised", id)
-	s.excused(monMovedByHand)
+	s.logf("move mon %s", id)
 	mon := &appsv1.Deployment{Namespace: s.ns, Name: "rook-ceph-mon-" + id}
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, names.MoveMonAnnotation)
 	return s.client.Patch(s.ctx, mon, client.RawPatch(types.MergePatchType, patch))

@@ -2,17 +2,13 @@ package crash
 
 import (
 	"errors"
-	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -77,29 +73,6 @@ func (s *simulation) grow(pick int) error {
 	return nil
 }
 
-// deleteData follows the advice for a cluster that is too full. The replacement of a lost disk must not need that.
-func (s *simulation) deleteData() error {
-	if !s.shape.has(wellFilled) || slices.ContainsFunc(s.osds(), s.lostDisk) {
-		return nil
-	}
-
-	// A request that was just withdrawn may have been the only obstacle.
-	if err := errors.Join(s.wait(2*time.Minute), s.idle()); err != nil {
-		return err
-	}
-
-	// A replacement gives the same advice when it refuses a drain, and must not excuse itself with that.
-	requested := slices.ContainsFunc(s.osds(), func(o osd) bool { return o.mayLoseACopy() || spec.Replacing(o.Annotations) })
-	advisedForBackfill := s.anyPG("toofull") && strings.Contains(s.conditions(), "delete data")
-	advised := advisedForBackfill || strings.Contains(s.crushMismatch(), "delete data")
-	if s.excused(dataDeleted.when(advised && !requested)) {
-		s.logf("delete half of the data, as advised")
-		s.volumeBytes /= 2
-		s.ceph.PutData("p", 100000, s.volumeBytes)
-	}
-	return nil
-}
-
 // anyOSDFull reports whether a recovery after a fault, and writes, have filled an OSD. That is an error in Ceph's health, which holds an upgrade.
 func (v survey) anyOSDFull() bool {
 	if !v.shape.has(wellFilled) {
@@ -156,8 +129,9 @@ func (s *simulation) swapSuffices(o osd) bool {
 		s.t.Fatal(err)
 	}
 
-	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDiskSwapped)
-	advised := c != nil && regexp.MustCompile(fmt.Sprintf("osd replace %d(`| --with )", o.id)).MatchString(c.Message)
+	problem := diskProblem(cl, o.id)
+	_, hasCommand := argumentOf(problem, "replace")
+	advised := problem.Reason == reasonAwaitingRequest && hasCommand
 	otherIsDue := slices.ContainsFunc(s.osds(), func(other osd) bool {
 		sameHost := spec.HostOf(other.Deployment) == spec.HostOf(o.Deployment)
 		due := !slices.Contains(s.ceph.RunningOSDs(), other.id) || other.Annotations[names.ReplaceAnnotation] != ""

@@ -1,7 +1,6 @@
 package crash
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,7 +8,6 @@ import (
 	"hash/fnv"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -159,6 +157,8 @@ type simulation struct {
 	outside outsideS3
 	// osdCommands counts the commands that take an OSD out of the cluster.
 	osdCommands int
+	// afterRound, if set, is a further check of each round.
+	afterRound func() error
 	// edits counts the edits, writes and rescans. It gives each of them a new value.
 	edits int
 }
@@ -417,6 +417,9 @@ func (s *simulation) step() (busy bool, err error) {
 	s.operating = true
 	acted, err := s.operator.Round(s.ctx)
 	s.operating = false
+	if err == nil && s.afterRound != nil {
+		err = s.afterRound()
+	}
 	return busy || changed || moved || acted, errors.Join(
 		err,
 		s.inv.flush(),
@@ -664,8 +667,8 @@ func (s *simulation) idle() error {
 	return nil
 }
 
-// converge ends all faults, does what the operator asks of the user, and expects a healthy cluster. A request to replace or
-// remove an OSD may stay blocked if the status says so, and the user then cancels it. For the exceptions, see cancelBlockedRequests.
+// converge ends all faults, and expects a healthy cluster whose status says so. The user first finishes the routine work, and then
+// follows the advice of status for whatever is left. See sim_advice_test.go.
 func (s *simulation) converge() error {
 	s.logf("the faults end")
 	s.putBack()
@@ -677,101 +680,40 @@ func (s *simulation) converge() error {
 		s.happen("revert", 0),
 		s.idle(),
 	)
+	if err != nil {
+		return err
+	}
+
 	var unhealthy error
-
-	// The user tries the routine steps with growing pauses. If the cluster is still unhealthy at the marker stuck,
-	// the status must name a blocker. The user then follows its advice, and tries again.
-	const stuck = -1
-	for _, pause := range []time.Duration{0, 0, time.Minute, 15 * time.Minute, 0, time.Hour, stuck, 0, time.Minute, 15 * time.Minute, 0, time.Hour} {
-		if err != nil {
+	for _, pause := range []time.Duration{0, 0, time.Minute, 15 * time.Minute, 0, time.Hour} {
+		if err := s.workFor(pause); err != nil {
 			return err
 		}
-		if pause == stuck {
-			if cl, _ := s.getCluster(s.ctx); !namesBlocker(cl) {
-				return fmt.Errorf("rule reported-waits: the status names no blocker, but %w", unhealthy)
-			}
-			s.logf("the cluster is blocked")
-			err = errors.Join(
-				s.lowerMinSize(),
-				s.cancelBlockedRequests(),
-				s.deleteData(),
-				s.followAdvice(),
-				s.excludeDeadCanary(),
-				s.moveCrashingMon(),
-			)
-		}
-		s.shrinkWidePool()
-		if err = errors.Join(err, s.happen("speed up", 0), s.returnDisk(), s.replaceDeadDisk(), s.consentAgain(), s.happen("swap", 0), s.retryMove(), s.wait(pause), s.idle()); err != nil {
-			return err
-		}
-		if unhealthy = s.healthy(); unhealthy == nil && len(s.cancellable()) == 0 {
-			return nil
-		} else if unhealthy == nil { // a refused request changes nothing until it is withdrawn
-			unhealthy, err = errors.New("a request is left"), s.cancelBlockedRequests()
+		if unhealthy = s.healthy(); unhealthy == nil {
+			break
 		}
 	}
-	return fmt.Errorf("rule end-state: %w\n%s", unhealthy, s.conditions())
-}
-
-// deletionAdvice matches the remedies for a daemon that has failed by itself during a rollout, and for a replacement that a
-// restore of etcd has set back.
-var deletionAdvice = regexp.MustCompile(`for another reason, delete (?:ConfigMap ([\w-]+)|its Deployment.*not back after the update: mon\.(\w+))|` +
-	`to run it, delete Deployment ([\w-]+)`)
-
-// followAdvice deletes the objects that the status says to delete.
-func (s *simulation) followAdvice() (err error) {
-	for _, m := range deletionAdvice.FindAllStringSubmatch(s.conditions(), -1) {
-		configMap, monID, osdDeployment := m[1], m[2], m[3]
-		if osdDeployment != "" && !s.etcdRestored {
-			continue // only a restore of etcd may make a replacement forget its new OSD
-		}
-
-		var object client.Object = &corev1.ConfigMap{Namespace: s.ns, Name: configMap}
-		if configMap == "" {
-			object = &appsv1.Deployment{Namespace: s.ns, Name: cmp.Or(osdDeployment, "rook-ceph-mon-"+monID)}
-		}
-		s.logf("delete %s, as advised", object.GetName())
-		s.excused(cmp.Or(forgottenOSD.when(osdDeployment != ""), updateVouchedFor))
-		err = errors.Join(err, client.IgnoreNotFound(s.client.Delete(s.ctx, object)))
+	if cl, _ := s.getCluster(s.ctx); unhealthy != nil && !namesBlocker(cl) {
+		return fmt.Errorf("rule reported-waits: the status names no blocker, but %w", unhealthy)
 	}
-	return err
-}
 
-// excludeDeadCanary follows the advice for an OSD whose disk has died during its update, and that cannot be replaced yet.
-func (s *simulation) excludeDeadCanary() error {
-	for _, o := range s.osds() {
-		advised := regexp.MustCompile(fmt.Sprintf(`not back after the update: osd\.%d\b.*label its Deployment`, o.id))
-		if !s.deadDisks[o.uuid] || spec.Replacing(o.Annotations) || !advised.MatchString(s.conditions()) {
-			continue
-		}
-		label := func(value string) error {
-			patch := fmt.Appendf(nil, `{"metadata":{"labels":{%q:%s}}}`, names.DoNotReconcileLabel, value)
-			return s.client.Patch(s.ctx, o.DeepCopy(), client.RawPatch(types.MergePatchType, patch))
-		}
-		s.logf("exclude osd.%d until the rollout ends, as advised", o.id)
-		s.excused(updateVouchedFor)
-		return errors.Join(label(`"true"`), s.wait(15*time.Minute), s.idle(), label("null"))
+	if _, err := s.user().Follow(s.ctx); err != nil {
+		return fmt.Errorf("rule end-state: %w\n%s", err, s.conditions())
 	}
 	return nil
 }
 
-// monToMove matches the advice to move a mon, and captures its ID.
-var monToMove = regexp.MustCompile(`castellan mons move (\w+)`)
-
-// moveCrashingMon follows the advice for a mon on the host network whose successor has no free node.
-func (s *simulation) moveCrashingMon() error {
-	advised := monToMove.FindStringSubmatch(s.conditions())
-	if advised == nil || !strings.Contains(s.conditions(), "keeps crashing") {
-		return nil
-	}
-	return s.requestMove(advised[1])
+// workFor takes the routine steps, and lets d pass. The user thereby finishes the work on disks that the history has begun.
+func (s *simulation) workFor(d time.Duration) error {
+	s.shrinkWidePool()
+	return errors.Join(s.happen("speed up", 0), s.returnDisk(), s.replaceDeadDisk(), s.consentAgain(), s.happen("swap", 0), s.wait(d), s.idle())
 }
 
 // namesBlocker reports whether the status says what the cluster waits for.
 func namesBlocker(cl *cephv1.CephCluster) bool {
 	waits := func(r cephv1.OSDReplacement) bool { return r.WaitingFor != "" }
-	mismatch := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCRUSHHostMismatch)
-	if mismatch != nil && strings.Contains(mismatch.Message, "stays in CRUSH host") {
+	moveIsHeld := slices.ContainsFunc(cl.Status.Problems, func(p cephv1.Problem) bool { return p.Reason == reasonOSDMoveHeld || p.Reason == reasonMonMoveFailed })
+	if moveIsHeld {
 		return true
 	}
 	return len(cl.Status.BlockedBy) > 0 || cl.Status.CephStorage != nil && slices.ContainsFunc(cl.Status.CephStorage.Replacements, waits)

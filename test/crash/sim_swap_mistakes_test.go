@@ -1,10 +1,10 @@
 package crash
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -108,9 +108,8 @@ func (s *simulation) awaitsConsent(o osd) bool {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return cl.Status.CephStorage != nil && slices.ContainsFunc(cl.Status.CephStorage.Replacements, func(r cephv1.OSDReplacement) bool {
-		return r.ID == o.id && strings.Contains(r.WaitingFor, "--one-copy-fewer")
-	})
+	_, advised := argumentOf(diskProblem(cl, o.id), "--one-copy-fewer")
+	return advised
 }
 
 // consentAgain gives the consent for one disk, as a user does who is present and has waited for the previous disk.
@@ -155,8 +154,8 @@ func (s *simulation) mayStayStopped(id int) bool {
 func (s *simulation) lowerMinSize() error {
 	lost := slices.DeleteFunc(s.osds(), func(o osd) bool { return !s.lostDisk(o) })
 	m, err := cephosd.New(s.ceph).Dump(s.ctx)
-	if err != nil || len(lost) < 2 || !strings.Contains(s.conditions(), "lower the min_size") {
-		return nil
+	if err != nil || len(lost) < 2 {
+		return cmp.Or(err, errors.New("only two lost disks excuse a lower min_size"))
 	}
 
 	setMinSize := func(size func(cephosd.Pool) int) (err error) {

@@ -29,6 +29,8 @@ type spec struct {
 type param struct {
 	kind     string
 	optional bool
+	// position is its place on the command line, counted from 0.
+	position int
 }
 
 // args are the arguments of one command, checked.
@@ -55,7 +57,7 @@ func params(sig string) map[string]param {
 			panic("cephtest: bad signature " + sig)
 		}
 		k, opt := strings.CutSuffix(kind, "?")
-		out[name] = param{kind: k, optional: opt}
+		out[name] = param{kind: k, optional: opt, position: len(out)}
 	}
 	return out
 }

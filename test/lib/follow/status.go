@@ -1,0 +1,123 @@
+package follow
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+)
+
+// Status is the output of "kubectl castellan status", as data and as text.
+type Status struct {
+	Cluster   cephv1.CephCluster
+	Diagnosis why.Answer
+	Text      string `json:"-"`
+}
+
+// Status runs that command. It fails if any step that is printed or stored has a command that the plugin would refuse.
+func (u *User) Status(ctx context.Context) (status Status, _ error) {
+	data, err := u.plugin(ctx, "-n", u.Namespace, "status", "-o", "json")
+	if err != nil {
+		return status, err
+	}
+	if err := json.Unmarshal([]byte(data), &status); err != nil {
+		return status, fmt.Errorf("decoding the output of status: %w", err)
+	}
+
+	// The wide output has all causes, also those behind the ones that the user accepts.
+	status.Text, err = u.plugin(ctx, "-n", u.Namespace, "status", "-o", "wide")
+	if err != nil {
+		return status, err
+	}
+
+	var steps []cephv1.Step
+	for _, cause := range status.causes() {
+		steps = append(steps, cause.Steps...)
+	}
+	for _, problem := range status.Cluster.Status.Problems {
+		steps = append(steps, problem.Remedy...)
+	}
+	for _, step := range steps {
+		err = errors.Join(err, Parse(step.Command))
+	}
+	return status, err
+}
+
+// Calm returns an error if the status names a problem, or tells the user to do something.
+func (s Status) Calm() error {
+	if slices.ContainsFunc(s.causes(), isProblem) || strings.Contains(s.Text, "Do:") {
+		return fmt.Errorf("want neither a problem nor a remedy, but status says:\n%s", s.Text)
+	}
+	return nil
+}
+
+func isProblem(cause why.Finding) bool { return cause.State == why.Problem }
+
+// causes returns the causes in the order in which they are printed, each with its tip as further steps.
+func (s Status) causes() (causes []why.Finding) {
+	for _, cause := range slices.Concat(s.Diagnosis.RootCauses, s.Diagnosis.OtherWarnings) {
+		cause.Reason = s.reasonOf(cause)
+		cause.Steps = cause.Steps.And(cause.TipSteps)
+		causes = append(causes, cause)
+	}
+
+	// The maintenance of a node is no cause. It is printed below them.
+	for _, problem := range kube.ProblemsOf(&s.Cluster, names.ConditionNodeMaintenance) {
+		causes = append(causes, why.Finding{Subject: problem.Subject, State: why.Warning, Reason: problem.Reason, Steps: problem.Remedy})
+	}
+	return causes
+}
+
+// reasonOf returns the reason for which the operator gives the steps or the tip of a cause. The cause itself has the phase of a
+// replacement or the state of a lost node instead, and has no reason if the plugin has traced the operator's problem to a pod or a node.
+func (s Status) reasonOf(cause why.Finding) string {
+	for _, r := range plugin.ReplacementsOf(&s.Cluster) {
+		if cause.Reason == string(r.Phase) && (len(r.Remedy) == 0 || slices.Equal(r.Remedy, cause.Steps)) {
+			return r.Reason
+		}
+	}
+
+	for _, node := range s.Cluster.Status.LostNodes {
+		if len(node.Remedy) > 0 && slices.Equal(node.Remedy, cause.Steps) {
+			return node.Reason
+		}
+	}
+
+	for _, steps := range [][]cephv1.Step{cause.Steps, cause.TipSteps} {
+		for _, problem := range s.Cluster.Status.Problems {
+			if cause.Reason == Diagnosed && len(steps) > 0 && slices.Equal(problem.Remedy, steps) {
+				return problem.Reason
+			}
+		}
+	}
+	return cause.Reason
+}
+
+// verdict returns an error unless everything could be checked, and none of the causes is a problem.
+func (s Status) verdict(causes []why.Finding) error {
+	if s.Diagnosis.State == why.Unknown {
+		return errors.New("it could not check everything")
+	}
+	if slices.ContainsFunc(causes, isProblem) {
+		return errors.New("it reports a problem")
+	}
+	return nil
+}
+
+// prints returns an error unless the text has each command of the advice in one piece.
+func (s Status) prints(a Advice) error {
+	for _, command := range a.Commands() {
+		if !strings.Contains(s.Text, command+"\n") {
+			return fmt.Errorf("status does not print the command %q, which its JSON has:\n%s", command, s.Text)
+		}
+	}
+	return nil
+}
