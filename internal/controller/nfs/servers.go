@@ -121,15 +121,10 @@ func (c *controller) observePool(ctx context.Context, observed *state, cluster a
 }
 
 // observeLoss sets lossWait. The pool holds all exports, and only those in the spec could be created again.
-func (c *controller) observeLoss(ctx context.Context, observed *state, cluster access.Cluster) error {
+func (c *controller) observeLoss(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
 	wasReady := observed.NFS.Status.ObservedGeneration > 0
 	lost := observed.pools.Lost(ganesha.Pool, pools.Evidence{Existed: wasReady})
-	if len(lost) == 0 {
-		return nil
-	}
-
-	affected, err := child.Consumers(c.reader, cluster).Find(ctx, observed.places()...)
-	observed.lossWait = lost.Wait(observed.NFS, affected.Blockers())
+	observed.lossWait, err = child.ReportLoss(ctx, c.reader, cluster, observed.NFS, lost, observed.places()...)
 	return err
 }
 
@@ -207,17 +202,18 @@ func (c *controller) observeServers(ctx context.Context, observed *state, cluste
 	}
 
 	observed.servers, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type:       names.NFS,
-		Owner:      observed.NFS,
-		Labels:     observed.Labels(),
-		IDLabel:    IDLabel,
-		IDs:        observed.ids(),
-		Remove:     observed.removing(),
-		User:       observed.User,
-		Deployment: observed.Deployment,
-		Registered: registered,
-		Register:   observed.addGraceMember,
-		Unregister: observed.removeGraceMember,
+		Type:          names.NFS,
+		ServesClients: true,
+		Owner:         observed.NFS,
+		Labels:        observed.Labels(),
+		IDLabel:       IDLabel,
+		IDs:           observed.ids(),
+		Remove:        observed.removing(),
+		User:          observed.User,
+		Deployment:    observed.Deployment,
+		Registered:    registered,
+		Register:      observed.addGraceMember,
+		Unregister:    observed.removeGraceMember,
 		MayStop: func(ctx context.Context, request budget.Request) (budget.Answer, error) {
 			refusal, err := c.mayStop(ctx, observed, request.Daemons)
 			return budget.Answer{Refusal: refusal}, err

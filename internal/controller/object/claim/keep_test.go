@@ -11,6 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -246,11 +248,39 @@ func TestKeptBucketOfABucketOwner(t *testing.T) {
 	)
 }
 
+// Release 0.1.0 held a claim that seemed to be deleted by accident, and its bucket, for as long as nobody decided.
+func TestBucketThatAnEarlierReleaseHeldDoesNotExpire(t *testing.T) {
+	obc := newClaim("app", "delete", "photos")
+	hold := objectstoretest.Do("the earlier release holds the claim", func(ctx context.Context, f *objectstoretest.Fixture) error {
+		held := &bucketClaim{}
+		if err := f.Client.Get(ctx, client.ObjectKeyFromObject(obc), held); err != nil {
+			return err
+		}
+		meta.SetStatusCondition(&held.Status.Conditions, metav1.Condition{Type: deletion, Status: metav1.ConditionTrue, Reason: kit.ReasonHasDependents})
+		return f.Client.Status().Update(ctx, held)
+	})
+
+	for _, reachable := range []bool{true, false} {
+		t.Run(fmt.Sprint("gateway reachable at the upgrade: ", reachable), func(t *testing.T) {
+			f := fixture(t)
+			f.Play(t,
+				create(obc),
+				callAs(keysOf(obc), "PUT /photos/cat data"),
+				childtest.Together(remove(obc), hold, objectstoretest.Reachable(reachable)),
+				objectstoretest.Reachable(true),
+				gone(obc),
+			)
+			playAt(t, f, time.Minute, nothingIsKept(), hasItsObject)
+		})
+	}
+}
+
 // In each case the time is over, and the object must survive.
 func TestExpiryHasGuards(t *testing.T) {
 	moved := newClaim("app", "delete", "photos")
 	moved.Namespace = "other"
 	withoutClass := generating("app")
+	brokenGuest := newClaim("guest", "photos", "", "bucketOwner", "nobody")
 	withoutClass.Spec.StorageClassName = "typo"
 	newKey := objectstoretest.Do("another cluster takes the bucket over", func(ctx context.Context, f *objectstoretest.Fixture) error {
 		bucket, err := f.RGW.Bucket(ctx, "photos")
@@ -260,28 +290,19 @@ func TestExpiryHasGuards(t *testing.T) {
 		return call(asAdmin, "PUT /admin/user?key&access-key=NEW&secret-key=s&uid="+bucket.Owner).Do(ctx, f.World)
 	})
 
-	leave := objectstoretest.Do("the store leaves its realm", func(ctx context.Context, f *objectstoretest.Fixture) error {
-		store := objectstoretest.Store()
-		connection := &corev1.Secret{Namespace: store.Namespace, Name: objectstore.SecretName(store.Name)}
-		if err := f.World.Env.Client.Get(ctx, client.ObjectKeyFromObject(connection), connection); err != nil {
-			return err
-		}
-		connection.Data["leavesRealm"] = []byte("true")
-		return f.World.Env.Client.Update(ctx, connection)
-	})
-
 	for name, c := range map[string]struct {
 		before []kittest.Act
 		want   kittest.Act
 	}{
-		"a claim names the bucket":  {[]kittest.Act{create(moved)}, recordReports(kit.ReasonHasDependents, "other/app")},
-		"the claim is back, broken": {[]kittest.Act{create(withoutClass)}, recordReports(kit.ReasonHasDependents, "team/app")},
-		"a grant uses the bucket":   {[]kittest.Act{create(newClaim("guest", "photos", ""))}, recordReports(kit.ReasonHasDependents, "team/guest")},
-		"the user has a key again":  {[]kittest.Act{newKey}, recordReports(ReasonKeyInUse)},
-		"the policy is Retain":      {[]kittest.Act{retainKept()}, nothingIsKept()},
-		"the store is gone":         {[]kittest.Act{remove(objectstoretest.Store())}, nothingIsKept()},
-		"the zone is leaving":       {[]kittest.Act{leave}, nothingIsKept()},
-		"the bucket was relinked":   {[]kittest.Act{call(asAdmin, addAnn), call(asAdmin, "PUT /admin/bucket?bucket=photos&uid=ann")}, nothingIsKept()},
+		"a claim names the bucket":    {[]kittest.Act{create(moved)}, recordReports(kit.ReasonHasDependents, "other/app")},
+		"the claim is back, broken":   {[]kittest.Act{create(withoutClass)}, recordReports(kit.ReasonHasDependents, "team/app")},
+		"a grant uses the bucket":     {[]kittest.Act{create(newClaim("guest", "photos", ""))}, recordReports(kit.ReasonHasDependents, "team/guest")},
+		"a broken grant waits for it": {[]kittest.Act{create(brokenGuest)}, recordReports(kit.ReasonHasDependents, "team/guest")},
+		"the user has a key again":    {[]kittest.Act{newKey}, recordReports(ReasonKeyInUse)},
+		"the policy is Retain":        {[]kittest.Act{retainKept()}, nothingIsKept()},
+		"the store is gone":           {[]kittest.Act{remove(objectstoretest.Store())}, nothingIsKept()},
+		"the zone is leaving":         {[]kittest.Act{objectstoretest.LeaveRealm()}, nothingIsKept()},
+		"the bucket was relinked":     {[]kittest.Act{call(asAdmin, addAnn), call(asAdmin, "PUT /admin/bucket?bucket=photos&uid=ann")}, nothingIsKept()},
 		"the name was used again": {[]kittest.Act{
 			call(asAdmin, "DELETE /admin/bucket?bucket=photos&purge-objects=true"),
 			create(moved),

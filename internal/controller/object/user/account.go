@@ -178,7 +178,7 @@ func readAccount(ctx context.Context, store *objectstore.Store, obj *cephv1.Ceph
 		return nil, kit.Waiting(kit.Wait{Reason: reasonAccountsDenied, Severity: cephv1.Blocked, For: time.Minute,
 			Message: fmt.Sprintf("the gateway of store %s does not let %s read accounts", obj.Spec.Store, objectstore.AdminUser),
 			Remedy: advice.Do("give that user the capability accounts=*").
-				Then("on Ceph 19, upgrade to Ceph 20, or make it a system user in the store's realm")})
+				Then("on Ceph 19, upgrade to Ceph 20, or give it the flag --system in the store's realm")})
 	case objectstore.HasCode(err, "NoSuchKey"):
 		return nil, nil
 	}
@@ -325,6 +325,8 @@ func (accounts) Teardown(_ *cephv1.CephObjectStoreAccount, _ access.Cluster, obs
 	case observed.heir != nil:
 		message := "waiting for " + kit.Name(observed.heir) + " to take over the account"
 		return kit.Plan{Wait: &kit.Wait{Reason: kit.ReasonInProgress, Message: message, For: 2 * time.Second}}
+	case observed.zonesWait != nil:
+		return kit.Plan{Wait: observed.zonesWait}
 	case observed.purgeSite != nil:
 		return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(observed.purgeSite.Command("account rm", "--account-id="+observed.account.ID, "--purge-data"))}}
 	case len(observed.buckets) > 0:
