@@ -122,16 +122,19 @@ func UnderRepair(cl *cephv1.CephCluster) *kit.Wait {
 		return nil
 	}
 
-	remedy := advice.Do("if the repair was interrupted, run it again").Plugin(cl.Namespace, "%s", advice.List(strings.Fields(command), " "))
-	if command == downtime.RestoreCommand {
-		// Only the user knows where the backup is.
-		remedy = advice.Do("if the restore was interrupted, run it again with the same backup file")
-	}
-	return &kit.Wait{
+	wait := &kit.Wait{
 		Reason: ReasonMonRepair, Severity: cephv1.Blocked, For: 15 * time.Second,
 		Message: "paused while the mons are being repaired",
-		Remedy:  remedy,
+		Remedy:  advice.Do("if the repair was interrupted, run it again").Plugin(cl.Namespace, "%s", advice.List(strings.Fields(command), " ")),
 	}
+	if strings.HasPrefix(command, downtime.RestoreFromDisksCommand) {
+		wait.Severity = cephv1.Waiting // either kind of restore is work in progress, in a cluster that has not served yet
+	}
+	if command == downtime.RestoreCommand {
+		// Only the user knows where the backup is.
+		wait.Remedy = advice.Do("if the restore was interrupted, run it again with the same backup file")
+	}
+	return wait
 }
 
 // RestoringVolumes returns a wait while a restore is giving the old volumes and buckets back to their claims, or nil.
@@ -140,7 +143,7 @@ func (c Cluster) RestoringVolumes() *kit.Wait {
 	if !c.Restore.Volumes {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonRestoring, Severity: cephv1.Blocked, For: 5 * time.Second,
+	return &kit.Wait{Reason: ReasonRestoring, For: 5 * time.Second,
 		Message: "no volume is mounted, and no volume or bucket is created, until the restore has given the old ones back to their claims",
 		Remedy:  advice.Do("unless the restore is running, continue it").Plugin(c.Pods.Namespace, downtime.RestoreFromDisksCommand)}
 }

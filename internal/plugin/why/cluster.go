@@ -2,6 +2,7 @@ package why
 
 import (
 	"slices"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -10,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
@@ -37,7 +39,12 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		if !q.markIfUnreconciled(f, cl) {
 			f.needs(q.operator(namespace).nilIfOK())
 		}
-		f.settingUp = cl.Status.ObservedGeneration == 0 && !cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionDegraded)
+		f.settingUp = cl.Status.ObservedGeneration == 0 && !q.needsHelp(cl)
+
+		// A restore stops and starts the daemons by itself, and any advice about them would get in its way.
+		if restore := q.reported(namespace, pausedByRestore); len(restore) > 0 {
+			return f.unavailable(restore[0])
+		}
 
 		// While a cluster is meant to be stopped, its daemons are down on purpose. They are followed only once it should run
 		// again.
@@ -80,6 +87,18 @@ func (q *inquiry) cluster(namespace string) *Finding {
 	})
 }
 
+// needsHelp reports whether a cluster is degraded by more than work in progress, such as a restore and the start of its OSDs.
+func (q *inquiry) needsHelp(cl *cephv1.CephCluster) bool {
+	isFault := func(r cephv1.Problem) bool { return r.Severity != cephv1.Warning && !plugin.InProgress(r, q.Now()) }
+	onlyWork := len(cl.Status.Problems) > 0 && !slices.ContainsFunc(cl.Status.Problems, isFault)
+	return cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionDegraded) && !onlyWork
+}
+
+// pausedByRestore matches the report of an unfinished restore. Any other repair of the mons is reported as Blocked.
+func pausedByRestore(r cephv1.Problem) bool {
+	return r.Reason == access.ReasonMonRepair && r.Severity == cephv1.Waiting
+}
+
 // unavailable completes the finding of a cluster that serves nothing. The cause says that too, so it is no effect of its own.
 func (f *Finding) unavailable(cause *Finding) *Finding {
 	f.effect.hidden = true
@@ -102,7 +121,9 @@ func (q *inquiry) repeatsOther(cl *cephv1.CephCluster, r cephv1.Problem) bool {
 		return len(cl.Status.LostNodes) > 0
 	case isSummary(r) && !slices.ContainsFunc(cl.Status.Problems, ofType(r.Type)):
 		// Such a summary has no problem of its own, and bears the reason of the first that it sums up.
-		return slices.ContainsFunc(sameReason, func(other cephv1.Problem) bool { return other.Type != r.Type && other.Type != names.ConditionReady })
+		// After a restart, which takes only seconds, it may outlast that problem by a moment.
+		isNew := q.Now().Sub(r.Since.Time) < time.Minute
+		return isNew || slices.ContainsFunc(sameReason, func(other cephv1.Problem) bool { return other.Type != r.Type && other.Type != names.ConditionReady })
 	}
 	return slices.ContainsFunc(sameReason, ofType(names.ConditionDeletionIsBlocked))
 }

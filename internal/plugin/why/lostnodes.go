@@ -11,6 +11,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -26,6 +27,11 @@ func (q *inquiry) lostEntry(cl *cephv1.CephCluster, entry *cephv1.LostNode) *Fin
 	}
 
 	f := &Finding{Subject: "Node " + entry.Name, State: Problem, Message: strings.TrimSuffix(state+": "+entry.Message, ": ")}
+
+	// Daemons on PVCs can go on elsewhere once their volumes are released, which is less drastic than removing the node.
+	for _, stuck := range q.reports(cl.Namespace, about("node/"+entry.Name), withReasons(diagnose.ReasonPodNotRunning)) {
+		f.suggest(advice.Remedy(stuck.Remedy).Otherwise(entry.Remedy))
+	}
 	f.suggest(entry.Remedy)
 	if entry.State == cephv1.NodeLost {
 		f.suggest(startOrFence(cl, entry.Name))
