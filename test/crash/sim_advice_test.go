@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
+	"github.com/castellan-storage/castellan/internal/storage/loss"
 	"github.com/castellan-storage/castellan/test/lib/follow"
 )
 
@@ -43,10 +45,19 @@ func (s *simulation) finished() error {
 	return s.healthy()
 }
 
-// accepts selects the causes that the user leaves alone. A deletion stays blocked, so that finishDeletion can test it. The warnings
-// of a healthy cluster, such as an old release or a recent restart, are not the history's to end.
+// accepts selects the causes that the user leaves alone.
 func (s *simulation) accepts(cause why.Finding) bool {
-	return cause.Reason == kit.ReasonHasDependents || cause.State == why.Warning && s.finished() == nil
+	switch {
+	case cause.Reason == kit.ReasonHasDependents:
+		return true // finishDeletion tests the blocked deletion
+	case strings.HasPrefix(cause.Subject, "PersistentVolumeClaim "+appNamespace+"/"):
+		return true // no simulated controller binds the applications' PVCs
+	case s.git != nil:
+		return cause.Reason == loss.Reason || s.finished() == nil // endGit reverts the mistakes in Git, and has rules of its own
+	}
+
+	// The warnings of a healthy cluster, such as an old release or a recent restart, are not the history's to end.
+	return cause.State == why.Warning && s.finished() == nil
 }
 
 // hands has the reasons for which a history may need a person. Each Hand records its excuse.
@@ -128,12 +139,8 @@ func (s *simulation) moveMon(a follow.Advice) error {
 // vouchForUpdate lets an update go on whose first daemon has died by itself. The remedy's last command does that. If it sets the
 // label do-not-reconcile, the user removes that once the update has ended.
 func (s *simulation) vouchForUpdate(a follow.Advice) error {
-	commands := a.Commands()
-	if len(commands) == 0 {
-		return errors.New("no step has a command")
-	}
 	s.excused(updateVouchedFor)
-	err := errors.Join(a.Run(commands[len(commands)-1]), s.wait(15*time.Minute), s.idle())
+	err := errors.Join(follow.LastCommand(a), s.wait(15*time.Minute), s.idle())
 
 	var daemons appsv1.DeploymentList
 	err = errors.Join(err, s.client.List(s.ctx, &daemons, client.HasLabels{names.DoNotReconcileLabel}))

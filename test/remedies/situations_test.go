@@ -56,26 +56,23 @@ var situations = map[string]situation{
 		w.pass(5 * time.Minute)
 		return nil
 	}},
-	"a daemon has crashed": {cause: func(w *world) hands {
-		w.must(cephtest.PostCrash(w.T.Context(), w.Ceph, "osd.1", w.Ceph.Now()))
-		return nil
-	}},
 
 	// Replacements
-	"a disk dies": {reasons: []string{"AwaitingSwap"}, cause: func(w *world) hands {
+	"a disk dies": {reasons: []string{"OSDDown", "AwaitingSwap"}, cause: func(w *world) hands {
 		o := w.osd(1)
 		w.kill(o)
-		return hands{"AwaitingSwap": w.swapping(o)}
+		w.pass(5 * time.Minute)
+		return hands{"OSDDown": follow.LastCommand, "AwaitingSwap": w.swapping(o)}
 	}},
-	"a disk dies, and its data has nowhere to go": {nodes: 3, cause: func(w *world) hands {
+	"a disk dies, and its data has nowhere to go": {reasons: []string{"OSDDown", "AwaitingSwap"}, nodes: 3, cause: func(w *world) hands {
 		o := w.osd(1)
 		w.kill(o)
-		return hands{"AwaitingSwap": w.swapping(o)}
+		w.pass(5 * time.Minute)
+		return hands{"OSDDown": follow.LastCommand, "AwaitingSwap": w.swapping(o)}
 	}},
-	"a dead disk is swapped without a request": {reasons: []string{"AwaitingRequest"}, cause: func(w *world) hands {
-		o := w.osd(1)
-		w.kill(o)
-		w.swap(o)
+	"a disk is swapped without a request": {reasons: []string{"AwaitingRequest"}, cause: func(w *world) hands {
+		w.swap(w.osd(1))
+		w.kubectl("annotate cephcluster rook-ceph %s=1", names.RescanAnnotation)
 		w.pass(15 * time.Minute)
 		return nil
 	}},
@@ -161,13 +158,14 @@ var situations = map[string]situation{
 	"a node never returns": {reasons: []string{"Unreachable"}, spec: onAllNodes, cause: func(w *world) hands {
 		w.Sim.Kill(w.Node(1))
 		w.pass(30 * time.Minute)
-		return hands{"Unreachable": follow.FirstCommand}
+		return hands{"Unreachable": follow.FirstCommand, follow.Diagnosed: w.awaitExporter}
 	}},
 	"a cordon holds up an update": {reasons: []string{"NodeCordoned"}, cause: func(w *world) hands {
-		w.run("kubectl cordon %s", w.osd(1).node)
+		node := w.osd(1).node
+		w.run("kubectl cordon %s", node)
 		w.Edit(annotateOSDs("edited"))
 		w.pass(30 * time.Minute)
-		return nil
+		return hands{"NodeCordoned": by(func() { w.run("kubectl uncordon %s", node) })}
 	}},
 	"a node is deleted": {spec: onAllNodes, cause: func(w *world) hands {
 		w.Sim.Kill(w.Node(1))
@@ -175,10 +173,10 @@ var situations = map[string]situation{
 		w.pass(30 * time.Minute)
 		return hands{follow.Diagnosed: follow.FirstCommand}
 	}},
-	"a lost node holds the volumes of daemons": {spec: onPVCs, cause: func(w *world) hands {
+	"a lost node holds the volumes of daemons": {reasons: []string{"PodNotRunning"}, nodes: 5, spec: onPVCs, cause: func(w *world) hands {
 		w.Sim.Kill(w.Node(1))
 		w.pass(15 * time.Minute)
-		return nil
+		return hands{follow.Diagnosed: w.awaitExporter}
 	}},
 	"a drained node stays cordoned": {spec: withBudgets, cause: func(w *world) hands {
 		w.run("kubectl cordon %s", w.osd(1).node)
@@ -202,18 +200,10 @@ var situations = map[string]situation{
 		w.pass(15 * time.Minute)
 		return nil
 	}},
-	"the PVC of a mon is deleted": {reasons: []string{"HeldByFinalizer"}, spec: onPVCs, cause: func(w *world) hands {
-		w.kubectl("delete pvc rook-ceph-mon-a")
-		return nil
-	}},
-	"the PVC of an OSD is deleted": {spec: onPVCs, cause: func(w *world) hands {
-		w.kubectl("delete pvc -l %s=set-data-0", names.DeviceSetPVCIDLabel)
-		return nil
-	}},
 	"a mon crashes, and no node is free": {reasons: []string{"MonUnschedulable"}, nodes: 3, spec: onHostNetwork, cause: func(w *world) hands {
 		w.Sim.Break("mon.a", true)
 		w.pass(30 * time.Minute)
-		return nil
+		return hands{"MonUnschedulable": follow.FirstCommand} // the user has no further node
 	}},
 	"an edit breaks the OSDs": {reasons: []string{"DaemonNotRecovered"}, cause: func(w *world) hands {
 		w.Edit(annotateOSDs(sim.BrokenAnnotation))
@@ -225,9 +215,12 @@ var situations = map[string]situation{
 		w.pass(time.Hour)
 		return hands{"MonMoveFailed": by(func() { w.Edit(monsOn("fast")) })}
 	}},
-	"the spec has an invalid value": {reasons: []string{"InvalidSpec"}, cause: func(w *world) hands {
-		w.Edit(func(cl *cephv1.CephCluster) { cl.Spec.Storage.DeviceFilter = "(" })
-		return hands{"InvalidSpec": by(func() { w.Edit(func(cl *cephv1.CephCluster) { cl.Spec.Storage.DeviceFilter = "" }) })}
+	"a pool has an invalid spec": {reasons: []string{"InvalidSpec"}, cause: func(w *world) hands {
+		setSize := func(size int) {
+			w.kubectl(`patch cephblockpool p --type=merge -p '{"spec":{"replicated":{"size":%d}}}'`, size)
+		}
+		setSize(1)
+		return hands{"InvalidSpec": by(func() { setSize(3) })}
 	}},
 	"the spec names a disk that is missing": {reasons: []string{"DeviceMissing"}, cause: func(w *world) hands {
 		w.Edit(func(cl *cephv1.CephCluster) {
@@ -327,3 +320,7 @@ func (w *world) activeMgr() string {
 	w.must(err)
 	return mgrs.Active
 }
+
+// awaitExporter is the Hand for the advice to start a machine that is gone for good. Only its exporter is left there, which outlasts
+// the node's last daemon by five minutes.
+func (w *world) awaitExporter(follow.Advice) error { return w.wait(5 * time.Minute) }

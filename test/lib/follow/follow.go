@@ -81,6 +81,13 @@ func FirstCommand(a Advice) error {
 	return a.Run(a.Commands()[0])
 }
 
+// LastCommand is the Hand of a user for whom the steps before the last command have changed nothing, such as reading a log.
+func LastCommand(a Advice) error {
+	a.Steps = slices.Clone(a.Steps)
+	slices.Reverse(a.Steps)
+	return FirstCommand(a)
+}
+
 // AllCommands is the Hand for a remedy whose commands belong together.
 func AllCommands(a Advice) error {
 	err := FirstCommand(a)

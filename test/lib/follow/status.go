@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -91,14 +92,20 @@ func (s Status) reasonOf(cause why.Finding) string {
 		}
 	}
 
-	for _, steps := range [][]cephv1.Step{cause.Steps, cause.TipSteps} {
+	// A tip knows more than the steps before it, such as that an edit has broken the pod.
+	for _, steps := range []advice.Remedy{cause.TipSteps, cause.Steps} {
 		for _, problem := range s.Cluster.Status.Problems {
-			if cause.Reason == Diagnosed && len(steps) > 0 && slices.Equal(problem.Remedy, steps) {
+			if cause.Reason == Diagnosed && includes(steps, problem.Remedy) {
 				return problem.Reason
 			}
 		}
 	}
 	return cause.Reason
+}
+
+// includes reports whether the steps have all those of a remedy, which is not empty.
+func includes(steps, remedy []cephv1.Step) bool {
+	return len(remedy) > 0 && !slices.ContainsFunc(remedy, func(step cephv1.Step) bool { return !slices.Contains(steps, step) })
 }
 
 // verdict returns an error unless everything could be checked, and none of the causes is a problem.
