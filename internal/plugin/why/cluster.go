@@ -43,6 +43,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 
 		// A restore stops and starts the daemons by itself, and any advice about them would get in its way.
 		if restore := q.reported(namespace, pausedByRestore); len(restore) > 0 {
+			f.settingUp = true
 			return f.unavailable(restore[0])
 		}
 
