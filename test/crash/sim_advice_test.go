@@ -12,6 +12,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -47,9 +48,13 @@ func (s *simulation) finished() error {
 
 // accepts selects the causes that the user leaves alone.
 func (s *simulation) accepts(cause why.Finding) bool {
+	isSubject := func(id int) bool { return strings.HasPrefix(cause.Subject, ceph.OSDName(id)+" ") }
+
 	switch {
-	case cause.Reason == kit.ReasonHasDependents:
-		return true // finishDeletion tests the blocked deletion
+	case slices.Contains([]string{kit.ReasonHasDependents, "InvalidRetention", "EndOfLife"}, cause.Reason):
+		return true // finishDeletion and endClaims deal with the first two, and an old release is a shape of the cluster
+	case cause.Reason == follow.Diagnosed && slices.ContainsFunc(s.ceph.RunningOSDs(), isSubject):
+		return true // the fake Ceph's clock is ahead of the operator's here, so an OSD that has restarted seems to flap
 	case strings.HasPrefix(cause.Subject, "PersistentVolumeClaim "+appNamespace+"/"):
 		return true // no simulated controller binds the applications' PVCs
 	case s.git != nil:

@@ -418,12 +418,18 @@ func notBackWait(awaited []*member) *kit.Wait {
 		return wait
 	}
 
+	// The label would keep a mon from being replaced, so the update would stop again once the label is gone.
+	live := stuck[0].Live
+	goOn := advice.Do("to continue without the daemon, label its Deployment").
+		Kubectl(live.Namespace, "label deployment %s %s=true", live.Name, names.DoNotReconcileLabel)
+	if live.Labels["app"] == names.Mon.App() {
+		goOn = advice.Do("if it has failed for another reason, delete its Deployment").Kubectl(live.Namespace, "delete deployment %s", live.Name)
+	}
+
 	return &kit.Wait{
 		Reason: ReasonNotRecovered, Message: "not back after the update: " + describe(stuck), Subject: stuck[0].Name,
 		Severity: cephv1.Blocked, For: pollBlocked,
-		Remedy: stuck[0].remedy().Otherwise(advice.Do("fix or revert the spec")).
-			Then("to continue without the daemon, label its Deployment").
-			Kubectl(stuck[0].Live.Namespace, "label deployment %s %s=true", stuck[0].Live.Name, names.DoNotReconcileLabel),
+		Remedy: stuck[0].remedy().Otherwise(advice.Do("fix or revert the spec")).And(goOn),
 	}
 }
 
