@@ -99,5 +99,5 @@ func TestWhyNamesWhatAPoolLacks(t *testing.T) {
 		`{"components":{"mon":{"state":"Blocked","reason":"MonUnschedulable","message":"cannot schedule mon d"}}}`)
 
 	w.why("cephblockpool/wide", "problem|CephBlockPool rook-ceph/wide: *can place only 3* => set spec.replicated.size to 3*")
-	w.why("cephblockpool/fast", "problem|CephBlockPool rook-ceph/fast: *class tape does not exist* => add OSDs of that class*osd ls")
+	w.why("cephblockpool/fast", "problem|CephBlockPool rook-ceph/fast: *class tape does not exist* => add OSDs of that class*that exists: ssd")
 }
