@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -116,10 +117,23 @@ func TestReplaceAsksBeforeItTakesAWorkingOSDOut(t *testing.T) {
 	expect(0, osdcmd.ReplaceOptions{}, accepted)
 	w.plugin.Interactive = false
 
-	// Naming the new disk takes nothing out, and an OSD that is down needs a confirmation only for a loss.
+	// Naming the new disk takes nothing out, and an OSD that is down needs a confirmation only for a loss or an erasure.
 	expect(0, osdcmd.ReplaceOptions{With: "/dev/disk/by-id/new"}, accepted)
 	expect(1, osdcmd.ReplaceOptions{Consent: spec.AcceptLoss}, "is lost")
+	expect(1, osdcmd.ReplaceOptions{With: spec.SameDisk}, "osd.1 (down) may be erased and rebuilt on the same disk at once")
 	expect(1, osdcmd.ReplaceOptions{}, accepted)
+	w.contains(shown.String(), "osd.1 (down) may be destroyed")
+
+	// Only the request for the OSD that is down has the proof of that.
+	osdMap, err := cephosd.New(w.ceph).Dump(t.Context())
+	w.must(err)
+	for id, want := range []string{"", spec.SeenDown(1, osdMap.OSDs[1].UpFrom)} {
+		var d appsv1.Deployment
+		w.must(w.client.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: spec.Name(id)}, &d))
+		if got := d.Annotations[spec.SeenDownAnnotation]; got != want {
+			t.Errorf("osd.%d is recorded as down with %q, want %q", id, got, want)
+		}
+	}
 
 	// An OSD may be working if Ceph cannot be asked.
 	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {

@@ -424,6 +424,17 @@ func TestOnlyADeadDiskNeedsNoConsent(t *testing.T) {
 		"maintenance": downBecause(setMaintenanceNode("n3"), accepted, "return the node to service", setMaintenanceNode("")),
 		"noup":        downBecause(setNoup, refused, "noup", giveConsent...),
 		"scaled to 0": downBecause(scaleDown, refused, "scaled to 0", giveConsent...),
+		"a consent for an OSD that is down on a cordoned node": {
+			cluster: threeHostsOneDisk,
+			acts: steps(
+				step.requestReplacement(2),
+				setCordoned(true),
+				step.breakOSD(2),
+				step.wantPhase(2, accepted, "osd replace 2 --one-copy-fewer"),
+				step.requestWithConsent(spec.OneCopyFewer, 2),
+				step.wantPhase(2, readyForSwap, "uncordon it"),
+			),
+		},
 		"a consent on a cordoned node": {
 			cluster: threeHostsOneDisk,
 			acts: steps(

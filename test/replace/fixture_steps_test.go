@@ -201,7 +201,16 @@ func (env *testEnv) editDeployment(ctx context.Context, id int, f func(*appsv1.D
 		d.Labels = map[string]string{}
 	}
 
+	earlierRequest := d.Annotations[names.ReplaceAnnotation]
 	f(&d)
+
+	// Like the plugin, a new request records that the OSD is down, if Ceph says so.
+	if request := d.Annotations[names.ReplaceAnnotation]; request != "" && request != earlierRequest {
+		m, _ := cephosd.New(env.ceph).Dump(ctx)
+		if osd, found := m.Find(id); found && !bool(osd.Up) {
+			d.Annotations[spec.SeenDownAnnotation] = spec.SeenDown(id, osd.UpFrom)
+		}
+	}
 	return env.client.Update(ctx, &d)
 }
 

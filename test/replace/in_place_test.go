@@ -351,6 +351,8 @@ func TestInPlaceBadInput(t *testing.T) {
 			step.pullDisk(2),
 			step.insertNewDisk("n3"),
 			step.requestReplacement(2),
+			step.wantPhase(2, accepted, "not known yet whether Ceph has all data"),
+		), step.waitMinutes(15), steps(
 			step.wantPhase(2, accepted, "ceph mgr fail"),
 			step.wantNoneDestroyed(),
 			step.setPGStatsFrozen(false),
@@ -363,7 +365,7 @@ func TestInPlaceBadInput(t *testing.T) {
 				step.breakOSD(1),
 				step.repairOSD(1),
 				step.insertNewDisk("n3"),
-				step.wantPhase(2, accepted, "ceph mgr fail"),
+				step.wantPhase(2, accepted, "not known yet whether Ceph has all data"),
 				step.wantNoneDestroyed(),
 				step.setPGStatsFrozen(false),
 				step.wantReplaced(2),

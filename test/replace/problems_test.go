@@ -2,6 +2,7 @@ package replace
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -48,6 +49,10 @@ func (stepBuilder) wantNoProblem(reason string) kittest.Act { return step.wantPr
 func TestRequestForAnOSDThatIsDown(t *testing.T) {
 	setNoUp := step.runCephCommand("osd set", "key", "noup")
 	unsetNoUp := step.runCephCommand("osd unset", "key", "noup")
+	requestAndFail := step.act("the OSD fails before the operator has seen the request", func(ctx context.Context, env *testEnv) error {
+		world := &kittest.World{Data: env}
+		return errors.Join(step.requestRebuildOnSameDisk(2).Do(ctx, world), step.breakOSD(2).Do(ctx, world))
+	})
 
 	playAllWithFaults(t, "it is rebuilt at once", map[string]story{
 		"it is rebuilt at once": {cluster: threeHostsOneDisk, acts: steps(
@@ -64,6 +69,11 @@ func TestRequestForAnOSDThatIsDown(t *testing.T) {
 			step.breakOSD(2),
 			step.requestReplacement(2),
 			step.wantPhase(2, readyForSwap, "pull the disk"),
+		)},
+		"it goes down before the request is accepted": {cluster: threeHostsOneDisk, acts: steps(
+			requestAndFail,
+			step.wantPhase(2, accepted, "counts as dead if"),
+			step.wantNoneDestroyed(),
 		)},
 		"PGs need it": {cluster: threeHostsOneDisk, acts: steps(
 			step.breakOSD(1),

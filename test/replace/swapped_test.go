@@ -259,7 +259,7 @@ func TestSwapBadInput(t *testing.T) {
 		step.setPGStatsFrozen(true),
 		step.pullDisk(2),
 		step.insertNewDisk("n3"),
-		step.wantPhase(2, accepted, "ceph mgr fail"),
+		step.wantPhase(2, accepted, "not known yet whether Ceph has all data"),
 	)
 	const command = "kubectl castellan -n rook-ceph osd replace 2)"
 	blankDisk := wire.Swapped{Device: "/dev/disk/by-id/x"}

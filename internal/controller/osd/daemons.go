@@ -1,7 +1,6 @@
 package osd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -184,7 +183,8 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 
 	observed.KeptDown = view.KeptDown(cl.Namespace, observed.Map, observed.Tree)
 	observed.findNeededDisks(ctx, cluster.Ceph)
-	if err := cmp.Or(c.readVolumeFailures(ctx, &observed), c.findMaintenances(ctx, cl.Namespace, &observed)); err != nil {
+	c.readVolumeFailures(ctx, &observed)
+	if err := c.findMaintenances(ctx, cl.Namespace, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
 

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
@@ -121,11 +124,21 @@ func (o downOSD) volumeMissing() *cephv1.Problem {
 	}
 
 	// A volume that moves with its pod fails to attach for a while, too.
-	return &cephv1.Problem{
-		Severity: o.blockedUnlessRestarting(), Remedy: replace,
-		Message: fmt.Sprintf("the volume of its PVC %s is missing on node %s: %s", volumes.Data, o.node, failure),
+	problem := &cephv1.Problem{Severity: o.blockedUnlessRestarting()}
+	if volumeNotFound.MatchString(failure) {
+		problem.Message = fmt.Sprintf("the volume of its PVC %s is missing on node %s: %s", volumes.Data, o.node, failure)
+		problem.Remedy = replace
+		return problem
 	}
+	problem.Message = fmt.Sprintf("its pod cannot get its volumes on node %s: %s", o.node, failure)
+	problem.Remedy = advice.Do("read the pod's events").Kubectl(o.cl.Namespace, "describe pod %s", o.pod.Name)
+	return problem
 }
+
+// volumeNotFound matches the errors of the kubelet and of CSI drivers which say that a volume does not exist. Something else
+// that is not found, such as the driver or its socket, says nothing about the volume.
+var volumeNotFound = regexp.MustCompile(`(?i)no such device|/dev/\S+ no such file|volume\.?notfound|could not find (volume|disk)|` +
+	`\b(volume|disk|device|path)( \S+)? (was not found|not found|does not exist)`)
 
 func (o downOSD) podFails() *cephv1.Problem {
 	problem := diagnose.Deployment(o.Workload.Deployment, o.observed.DownPods[o.id])
@@ -139,7 +152,8 @@ func (o downOSD) podFails() *cephv1.Problem {
 		return problem
 	}
 	problem.Severity = o.blockedUnlessRestarting()
-	problem.Remedy = o.replace("if its disk or volume has failed or is gone, replace it")
+	problem.Remedy = advice.Do("read its log").Kubectl(o.cl.Namespace, "logs deployment/%s --all-containers", spec.Name(o.id)).
+		Guide("operations/troubleshooting.md#an-osd-is-down")
 	return problem
 }
 
@@ -174,21 +188,28 @@ func (o downOSD) blockedUnlessRestarting() cephv1.Severity {
 	return cephv1.Blocked
 }
 
-// maxVolumeFailure limits the kubelet's text in a problem, in bytes.
-const maxVolumeFailure = 300
+const (
+	// maxVolumeFailure limits the kubelet's text in a problem, in bytes.
+	maxVolumeFailure = 300
+	// maxEventReads limits the lists of events in one reconcile. Events are not cached, and the status has only a few problems.
+	maxEventReads = 10
+)
 
 // readVolumeFailures sets observed.VolumeFailures. Only an event says that a pod cannot get its volume.
-func (c *Daemons) readVolumeFailures(ctx context.Context, observed *DaemonObserved) error {
+func (c *Daemons) readVolumeFailures(ctx context.Context, observed *DaemonObserved) {
 	observed.VolumeFailures = map[int]string{}
-	for id, pods := range observed.DownPods {
-		pod := &pods[0]
-		if !observed.OSDs[id].Workload.OnPVC || pod.Spec.NodeName == "" || diagnose.Started(pod) {
-			continue
-		}
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(observed.DownPods)), func(id int) bool {
+		pod := &observed.DownPods[id][0]
+		return !observed.OSDs[id].Workload.OnPVC || pod.Spec.NodeName == "" || diagnose.Started(pod)
+	})
 
+	for _, id := range ids[:min(len(ids), maxEventReads)] {
+		pod := &observed.DownPods[id][0]
 		events, err := kube.List(ctx, c.Live, &corev1.EventList{}, client.InNamespace(pod.Namespace), client.MatchingFields{"involvedObject.uid": string(pod.UID)})
 		if err != nil {
-			return fmt.Errorf("listing the events of pod %s: %w", pod.Name, err)
+			// The events only explain, so the OSDs are reconciled without them.
+			log.FromContext(ctx).Error(err, "cannot list the events of a pod", "pod", pod.Name)
+			return
 		}
 		for _, event := range events.Items {
 			if event.Reason == "FailedMapVolume" || event.Reason == "FailedAttachVolume" {
@@ -196,5 +217,4 @@ func (c *Daemons) readVolumeFailures(ctx context.Context, observed *DaemonObserv
 			}
 		}
 	}
-	return nil
 }

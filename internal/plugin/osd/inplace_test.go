@@ -53,7 +53,7 @@ func TestConsentOutdatesTheRefusal(t *testing.T) {
 	o := OSD{
 		ID:          5,
 		Deployment:  deployment(names.ReplaceAnnotation, spec.Confirmation(5), names.ReplaceRefusedAnnotation, "InsufficientCapacity: no room"),
-		Replacement: &cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementRefused, WaitingFor: "no room"},
+		Replacement: &cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementRefused, Reason: spec.InsufficientCapacity, WaitingFor: "no room"},
 	}
 	r, err := RequestReplace(o, "", spec.OneCopyFewer)
 	if err != nil || !slices.Contains(r.Remove, names.ReplaceRefusedSinceAnnotation) {
@@ -63,6 +63,11 @@ func TestConsentOutdatesTheRefusal(t *testing.T) {
 	now := time.Now()
 	if p := Evaluate(o, Progress{amended: true}, now, now); p.Err == nil {
 		t.Errorf("Evaluate = %+v, want a refusal that the operator has stored again to end the command", p)
+	}
+
+	o.Replacement.WaitingFor += "; the spec names the old disk"
+	if p := Evaluate(o, Progress{amended: true}, now, now); p.Err == nil {
+		t.Errorf("Evaluate = %+v, want the same reason to end the command, whatever the message", p)
 	}
 
 	delete(o.Deployment.Annotations, names.ReplaceRefusedAnnotation)

@@ -48,8 +48,9 @@ type ListedOSD struct {
 	// DiskHealth is a summary such as "SMART passed, 3% worn", "no SMART data" or "FAILING: SMART failed".
 	DiskHealth string `json:"diskHealth"`
 
-	// down is true only if Ceph has said so.
-	down bool
+	// down is true only if Ceph has said so. upFrom is the OSD map epoch of the last start.
+	down   bool
+	upFrom int
 }
 
 // List joins the OSDs' Deployments and the nodes' reports with Ceph's view. It goes on if Ceph does not answer.
@@ -162,6 +163,7 @@ func joinOSDs(rows inventory.Rows, live *cephOSDs) map[int]*ListedOSD {
 		}
 		byID[entry.ID] = listedFromRecord(entry.ID, diskOf(entry, rows[entry.ID]), state, bool(entry.Up))
 		byID[entry.ID].down = !bool(entry.Up)
+		byID[entry.ID].upFrom = entry.UpFrom
 		isUp[entry.ID] = bool(entry.Up)
 	}
 

@@ -10,6 +10,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
@@ -78,11 +79,11 @@ func (l Listing) writeProblems(page display.Page) {
 }
 
 // showDisks prints the rows of "osd ls" for some OSDs to standard error, so that the user sees what a command is about
-// to act on. mayWork is false only if Ceph reports all of them as down.
-func showDisks(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int) (mayWork bool, _ error) {
+// to act on. It returns the value of spec.SeenDownAnnotation for each of them that Ceph reports as down.
+func showDisks(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int) (map[int]string, error) {
 	list, err := listOf(ctx, p, c)
 	if ctx.Err() != nil {
-		return false, ctx.Err()
+		return nil, ctx.Err()
 	}
 
 	// Listing needs more permissions than the request does, so a failure is shown and does not stop the command.
@@ -97,8 +98,11 @@ func showDisks(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids
 	}
 	list.writeProblems(page)
 
-	isDown := func(id int) bool {
-		return slices.ContainsFunc(list.OSDs, func(o ListedOSD) bool { return o.ID == id && o.down })
+	seenDown := map[int]string{}
+	for _, o := range list.OSDs {
+		if o.down {
+			seenDown[o.ID] = spec.SeenDown(o.ID, o.upFrom)
+		}
 	}
-	return slices.ContainsFunc(ids, func(id int) bool { return !isDown(id) }), page.Err()
+	return seenDown, page.Err()
 }

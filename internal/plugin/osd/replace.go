@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 
@@ -56,13 +58,18 @@ func Replace(ctx context.Context, p *plugin.Plugin, target plugin.Target, ids []
 
 	// The user is asked at most once, and only if a request endangers an OSD. The Check below asks before anything is written.
 	// The question is part of building a request, so that Submit asks too if an OSD's state has changed since that Check.
-	confirm := sync.OnceValue(func() error { return confirmReplacement(ctx, p, cluster, ids, opt) })
+	confirm := sync.OnceValues(func() (map[int]string, error) { return confirmReplacement(ctx, p, cluster, ids, opt) })
 	buildAndConfirm := func(o OSD) (Request, error) {
 		r, err := build(o)
 		if err != nil || !r.endangersOSD() {
 			return r, err
 		}
-		return r, confirm()
+
+		seenDown, err := confirm()
+		if value, down := seenDown[o.ID]; down {
+			r.Set[spec.SeenDownAnnotation] = value
+		}
+		return r, err
 	}
 	if err := Check(ctx, p, cluster, ids, buildAndConfirm); err != nil {
 		return err
@@ -82,23 +89,31 @@ func (r Request) endangersOSD() bool {
 	return requests || r.Set[names.ReplaceWithAnnotation] == spec.SameDisk
 }
 
-// confirmReplacement shows the disks, and asks before a working OSD is taken out or a loss is accepted.
-func confirmReplacement(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int, opt ReplaceOptions) error {
-	mayWork, err := showDisks(ctx, p, c, ids)
+// confirmReplacement shows the disks, and asks before a working OSD is taken out, a disk is erased or a loss is accepted.
+// It returns the result of showDisks.
+func confirmReplacement(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int, opt ReplaceOptions) (map[int]string, error) {
+	seenDown, err := showDisks(ctx, p, c, ids)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	if opt.Metadata {
 		if err := showMetadataDevice(ctx, p, c, ids[0]); err != nil {
-			return err
+			return nil, err
 		}
 	}
+	return seenDown, opt.confirm(p, ids, slices.Sorted(maps.Keys(seenDown)))
+}
+
+// confirm says what happens to the OSDs with these ids, of which some may be down, and asks where that is needed.
+func (opt ReplaceOptions) confirm(p *plugin.Plugin, ids, down []int) error {
+	effect := opt.effect(ids, down)
 
 	// The prompt guards against a mistyped ID, which is most likely that of a working OSD. So OSDs that are all down need
-	// none, unless a loss is accepted. If --confirm is given anyway, it must be right.
-	if !mayWork && opt.Consent != spec.AcceptLoss && opt.Confirm == "" {
-		p.Progress("%s", opt.effect(osdNames(ids)))
+	// none, unless their disk is erased or a loss is accepted. If --confirm is given anyway, it must be right.
+	mayWork := slices.ContainsFunc(ids, func(id int) bool { return !slices.Contains(down, id) })
+	if !mayWork && opt.With != spec.SameDisk && opt.Consent != spec.AcceptLoss && opt.Confirm == "" {
+		p.Progress("%s", effect)
 		return nil
 	}
 
@@ -109,22 +124,36 @@ func confirmReplacement(ctx context.Context, p *plugin.Plugin, c *cephv1.CephClu
 	if opt.Consent == spec.AcceptLoss {
 		word = opt.Consent.Added(word)
 	}
-	return p.Confirm(opt.effect(osdNames(ids)), word, opt.Confirm)
+	return p.Confirm(effect, word, opt.Confirm)
 }
 
-// effect says what a replacement does to the named OSDs. The order of the cases matters: the gravest effect comes first.
-func (opt ReplaceOptions) effect(osds string) string {
+// effect says what a replacement does to the OSDs. The order of the cases matters: the gravest effect comes first.
+func (opt ReplaceOptions) effect(ids, down []int) string {
+	osds := osdNames(ids)
 	switch {
 	case opt.Consent == spec.AcceptLoss:
 		return "If the device is dead, " + osds + " will be destroyed, and data with no copy on another OSD is lost"
 	case opt.Consent == spec.OneCopyFewer:
 		return osds + " will be destroyed and rebuilt, if need be with one copy fewer of the data meanwhile"
-	case opt.With == spec.SameDisk:
-		return osds + " will be drained, erased and rebuilt on the same disk"
-	case opt.Metadata:
-		return osds + " will be drained, destroyed and rebuilt with a new metadata device"
 	}
-	return osds + " will be drained and destroyed, and then rebuilt on a new disk"
+
+	outcome := "destroyed and rebuilt as soon as the new disk is there"
+	drain := " will be drained and destroyed, and then rebuilt on a new disk"
+	if opt.With == spec.SameDisk {
+		outcome = "erased and rebuilt on the same disk at once"
+		drain = " will be drained, erased and rebuilt on the same disk"
+	} else if opt.Metadata {
+		drain = " will be drained, destroyed and rebuilt with a new metadata device"
+	}
+
+	var effects []string
+	if len(down) > 0 {
+		effects = append(effects, osdNames(down)+" (down) may be "+outcome+", without a drain, if Ceph has all data on other OSDs")
+	}
+	if others := slices.DeleteFunc(slices.Clone(ids), func(id int) bool { return slices.Contains(down, id) }); len(others) > 0 {
+		effects = append(effects, osdNames(others)+drain)
+	}
+	return strings.Join(effects, "; ")
 }
 
 // checkOneDisk reads the OSDs' Deployments, and returns an error if the OSDs are on several disks.

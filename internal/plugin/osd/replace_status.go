@@ -68,7 +68,7 @@ func alike(a, b cephv1.OSDReplacement) bool {
 // writeEntry writes the phase of the OSDs with these IDs, followed by suffix, and below it what they wait for.
 func writeEntry(page display.Page, c *cephv1.CephCluster, entry cephv1.OSDReplacement, ids []int, suffix string) {
 	subject := osdNames(ids)
-	if entry.Node != "" && !strings.Contains(entry.WaitingFor, "node "+entry.Node) {
+	if entry.Node != "" && entry.Reason != spec.AwaitingSwap {
 		subject += " on " + entry.Node
 	}
 	heading := subject + ": " + phaseText(entry) + suffix

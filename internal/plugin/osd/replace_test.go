@@ -345,7 +345,7 @@ func TestReplaceStatusFitsATerminal(t *testing.T) {
 	awaitsSwap := func(id int) cephv1.OSDReplacement {
 		return cephv1.OSDReplacement{
 			ID: id, Node: "node1", Phase: cephv1.OSDReplacementReadyForSwap, Since: ago(43 * time.Second),
-			WaitingFor: pull, Remedy: advice.Do("keep the old disk until all PGs are clean"),
+			Reason: spec.AwaitingSwap, WaitingFor: pull, Remedy: advice.Do("keep the old disk until all PGs are clean"),
 		}
 	}
 	w.Report(
@@ -354,7 +354,7 @@ func TestReplaceStatusFitsATerminal(t *testing.T) {
 		cephv1.OSDReplacement{ID: 0, Phase: cephv1.OSDReplacementRefused, WaitingFor: refusal, Remedy: waysOn},
 		cephv1.OSDReplacement{
 			ID: 2, Node: "node2", Operation: string(spec.Remove), Phase: cephv1.OSDReplacementDraining, Since: ago(time.Hour),
-			WaitingFor: "its data is being moved to other OSDs", Progress: "42% (118 of 281 PGs left)",
+			WaitingFor: "its data is being moved to node node22", Progress: "42% (118 of 281 PGs left)",
 			Forecast: &cephv1.OSDRemovalForecast{BytesToMove: 1 << 30, UsedPercentAfter: 55},
 		},
 	)
@@ -372,7 +372,7 @@ func TestReplaceStatusFitsATerminal(t *testing.T) {
     kubectl castellan -n storage osd replace cancel 0
 
 osd.2 on node2: Remove/Draining for 60m
-  its data is being moved to other OSDs
+  its data is being moved to node node22
   1 GiB to move; the other OSDs are then 55% full
   42% (118 of 281 PGs left)
 

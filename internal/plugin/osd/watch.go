@@ -12,6 +12,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -62,8 +63,9 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 
 	// The status shows the refusal of the earlier request until the operator has checked the new one.
 	if previous.amended && o.Deployment != nil && o.phase() == cephv1.OSDReplacementRefused {
-		// The plugin has removed the annotation of the refusal. If it is back with this text, the operator has refused again.
-		refusedAgain := strings.HasSuffix(o.annotation(names.ReplaceRefusedAnnotation), o.Replacement.WaitingFor)
+		// The plugin has removed the annotation of the refusal. If it is back with this reason, the operator has refused again.
+		reason, _, stored := strings.Cut(o.annotation(names.ReplaceRefusedAnnotation), ":")
+		refusedAgain := stored && reason == o.Replacement.Reason
 		if !refusedAgain && now.Sub(begun) <= operatorTimeout {
 			o.Replacement = nil // evaluate the OSD as if the operator had not answered yet
 		}
@@ -264,7 +266,7 @@ func (w *watch) endRefusals() {
 func (w *watch) show(id int, progress Progress) {
 	key := progress.Line
 	if progress.Entry != nil {
-		key = phaseText(*progress.Entry) + ": " + progress.Entry.WaitingFor
+		key = phaseText(*progress.Entry) + ": " + progress.Entry.WaitingFor + advice.Remedy(progress.Entry.Remedy).String()
 	}
 	if key == "" || !w.log.Changed(strconv.Itoa(id), key) {
 		return

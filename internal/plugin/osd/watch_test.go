@@ -133,7 +133,11 @@ func TestWatchedReplacement(t *testing.T) {
 	w := plugintest.NewWorld(t)
 	report := func(phase cephv1.OSDReplacementPhase, message, progress string) func() {
 		return func() {
-			w.Report(cephv1.OSDReplacement{ID: 5, Node: "node3", Phase: phase, WaitingFor: message, Progress: progress})
+			entry := cephv1.OSDReplacement{ID: 5, Node: "node3", Phase: phase, WaitingFor: message, Progress: progress}
+			if phase == cephv1.OSDReplacementReadyForSwap {
+				entry.Reason = spec.AwaitingSwap
+			}
+			w.Report(entry)
 		}
 	}
 	const pull = "pull the disk serial CL7B6C0B93F7, slot pci-0000:00:17.0-ata-2 on node node3 and insert a new one"

@@ -97,7 +97,9 @@ func (q *inquiry) repeatsOther(cl *cephv1.CephCluster, r cephv1.Problem) bool {
 	case statedElsewhere(r), awaitsCluster(r.Reason) && !isSummary(r), r.Reason == "ImageNotAccepted", r.Reason == kit.ReasonStalled:
 		return true
 	case r.Type == names.ConditionOSDsUp:
-		return slices.ContainsFunc(plugin.ReplacementsOf(cl), func(entry cephv1.OSDReplacement) bool { return ceph.OSDName(entry.ID) == r.Subject })
+		return slices.ContainsFunc(plugin.ReplacementsOf(cl), func(entry cephv1.OSDReplacement) bool {
+			return ceph.OSDName(entry.ID) == r.Subject && entry.Phase != cephv1.OSDReplacementRefused // a refusal does not say why the OSD is down
+		})
 	case r.Type == names.ConditionNodeLost:
 		return len(cl.Status.LostNodes) > 0
 	case isSummary(r) && !slices.ContainsFunc(cl.Status.Problems, ofType(r.Type)):

@@ -54,9 +54,11 @@ func (q *inquiry) replacement(namespace string, entry cephv1.OSDReplacement) *Fi
 	if entry.Phase == cephv1.OSDReplacementRefused {
 		return f.suggest(advice.Do("withdraw the request").Plugin(namespace, "osd %s cancel %d", operation.Verb(), entry.ID))
 	}
-	// The remedy of an operation that is under way is for the case that it fails.
-	isUnderWay := phaseWords[entry.Phase] == "" && !kit.Stalled(entry.Since.Time, q.Now())
+
+	// The operator stores a remedy only when a person should act. A drain, and so the queue behind it, may take days.
+	awaitsDrain := entry.Phase == cephv1.OSDReplacementDraining || entry.Reason == "Queued"
+	stalled := !awaitsDrain && kit.Stalled(entry.Since.Time, q.Now())
 	needsHelp := q.hasReport(namespace, ofType(names.ConditionOSDReplacement, names.ConditionOSDRemoval), about(f.Subject), cephv1.Problem.NeedsPerson)
-	f.InProgress = (isUnderWay || len(entry.Remedy) == 0) && !needsHelp
+	f.InProgress = len(entry.Remedy) == 0 && !stalled && !needsHelp
 	return f
 }

@@ -178,11 +178,12 @@ func (f Filling) usage(s spread, data float64, sizes map[int]Size) map[int]float
 const weightStep = 1.15
 
 // WeightFactor returns the factor by which the CRUSH weight of a new OSD should change, given the PGs that Ceph has assigned to
-// each OSD. It is 1 unless the fullest OSD gets past the nearfull ratio. It is lower if that is the new OSD, and higher if the new OSD
-// has room to relieve it. It needs only the model's Map and Usage.
+// each OSD. It is below 1 if the new OSD gets past the nearfull ratio, unless a peer would then get even fuller. It is above 1 if
+// a peer gets past that ratio, and the new OSD has room to relieve it.
 //
 // own holds the PGs of the new OSD, and remapped the cluster's remapped PGs.
-func (c Model) WeightFactor(id int, own, remapped []pg.PG) float64 {
+func (c Model) WeightFactor(id int, df status.DF, own, remapped []pg.PG) float64 {
+	c = c.indexed()
 	dataKiB := map[int]int64{}
 	for _, osd := range c.Usage.Nodes {
 		dataKiB[osd.ID] = osd.KBUsedData
@@ -204,27 +205,66 @@ func (c Model) WeightFactor(id int, own, remapped []pg.PG) float64 {
 		}
 	}
 
-	var ownUsage, highest float64
-	for _, osd := range c.Usage.Nodes {
-		if osd.KB == 0 {
+	usageOf := func(id int) float64 {
+		osd := c.osds[id].usage
+		metadataKiB := osd.KBUsed - osd.KBUsedData
+		return float64(dataKiB[id]+metadataKiB) / float64(osd.KB)
+	}
+
+	var fullestPeer, peersKiB float64
+	for peer := range c.peersOf(id, df) {
+		fullestPeer = max(fullestPeer, usageOf(peer))
+		peersKiB += float64(c.osds[peer].usage.KB)
+	}
+	ownKiB := float64(c.osds[id].usage.KB)
+	if ownKiB == 0 || peersKiB == 0 {
+		return 1
+	}
+
+	ownUsage := usageOf(id)
+	limit := c.drainLimit()
+	if fullestPeer > limit && ownUsage*weightStep < limit {
+		return weightStep
+	}
+	if ownUsage <= limit {
+		return 1
+	}
+
+	// The data of the weight that is taken away spreads over all the weight that is left.
+	factor := limit / ownUsage / weightStep
+	rise := float64(dataKiB[id]) * (1 - factor) / (peersKiB + factor*ownKiB)
+	if fullestPeer+rise > ownUsage {
+		return 1
+	}
+	return factor
+}
+
+// peersOf returns the OSDs that gain or lose data when the weight of OSD id changes.
+func (c Model) peersOf(id int, df status.DF) map[int]bool {
+	peers := map[int]bool{}
+	for _, s := range c.majorSpreads(df) {
+		ownDomain := c.domainOf(id, s.root, s.class, s.domain)
+		if ownDomain == "" {
 			continue
 		}
-		metadataKiB := osd.KBUsed - osd.KBUsedData
-		usage := float64(dataKiB[osd.ID]+metadataKiB) / float64(osd.KB)
-		highest = max(highest, usage)
-		if osd.ID == id {
-			ownUsage = usage
+
+		byDomain := map[string][]int{}
+		for _, osd := range c.Usage.Nodes {
+			if domain := c.domainOf(osd.ID, s.root, s.class, s.domain); domain != "" && osd.KB > 0 {
+				byDomain[domain] = append(byDomain[domain], osd.ID)
+			}
+		}
+
+		// Without a spare domain, each domain holds one whole copy whatever its weight.
+		reached := byDomain[ownDomain]
+		if len(byDomain) > s.copies {
+			reached = slices.Concat(slices.Collect(maps.Values(byDomain))...)
+		}
+		for _, peer := range reached {
+			peers[peer] = true
 		}
 	}
 
-	limit := c.drainLimit()
-	switch {
-	case highest <= limit:
-		return 1
-	case ownUsage == highest:
-		return limit / ownUsage / weightStep
-	case ownUsage*weightStep < limit:
-		return weightStep
-	}
-	return 1
+	delete(peers, id)
+	return peers
 }

@@ -2,9 +2,11 @@ package capacity
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 	"testing"
 
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 
@@ -62,10 +64,16 @@ func TestWeightFactor(t *testing.T) {
 	pgs := func(n int, up, acting int) []pg.PG {
 		return slices.Repeat([]pg.PG{{ID: "1.0", Up: []int{up}, Acting: []int{acting}, Objects: pg.Objects{Bytes: tenGiB}}}, n)
 	}
+	halfAPG := pgs(1, 1, 2)
+	halfAPG[0].Objects.Bytes /= 2
 
 	// The empty osd.0 and the half-full osd.1 have 100 GiB each.
 	for name, c := range map[string]struct {
 		own, remapped []pg.PG
+		// fullSSD adds osd.3, which is 99% full, and which shares only a tiny pool with the others.
+		fullSSD bool
+		// noSpareHost puts osd.0 and osd.1 on one host, and adds osd.2, which is 99% full, on the only other host.
+		noSpareHost bool
 		// want is the direction of the change.
 		want int
 	}{
@@ -75,13 +83,31 @@ func TestWeightFactor(t *testing.T) {
 		"another OSD gets fuller":        {own: pgs(9, 0, 2), remapped: pgs(5, 1, 2)},
 		"that OSD also gives up as much": {own: pgs(9, 0, 2), remapped: slices.Concat(pgs(5, 1, 2), pgs(5, 2, 1)), want: -1},
 		"it has room for that OSD's PGs": {own: pgs(4, 0, 2), remapped: pgs(5, 1, 2), want: +1},
+		"that OSD would get fuller":      {own: pgs(9, 0, 2), remapped: slices.Concat(pgs(3, 1, 2), halfAPG)},
+		"it cannot relieve an SSD":       {own: pgs(4, 0, 2), fullSSD: true},
+		"an SSD does not keep it full":   {own: pgs(9, 0, 2), fullSSD: true, want: -1},
+		"it cannot relieve another host": {own: pgs(4, 0, 2), noSpareHost: true},
+		"another host is fuller":         {own: pgs(9, 0, 2), noSpareHost: true, want: -1},
 	} {
-		model := Model{Usage: cephosd.Usage{Nodes: []cephosd.NodeUsage{
-			{ID: 0, KB: 100 * gibInKiB},
-			{ID: 1, KB: 100 * gibInKiB, KBUsed: 50 * gibInKiB, KBUsedData: 50 * gibInKiB},
-		}}}
-		model.Map.NearfullRatio = 0.85
-		if got := model.WeightFactor(0, c.own, c.remapped); cmp.Compare(got, 1) != c.want {
+		model := hostsOf(1, []int64{0}, []int64{50})
+		var df status.DF
+		if c.noSpareHost {
+			model = hostsOf(2, []int64{0, 50}, []int64{99})
+		}
+		if c.fullSSD {
+			model = hostsOf(1, []int64{0}, []int64{50}, []int64{0, 99})
+			for i := range model.Tree.Nodes {
+				model.Tree.Nodes[i].DeviceClass = []string{"hdd", "hdd", "ssd", "ssd"}[max(model.Tree.Nodes[i].ID, 0)]
+			}
+			model.Rules = append(model.Rules, crush.Rule{ID: 2, Steps: slices.Clone(model.Rules[0].Steps)})
+			model.Rules[0].Steps[0].ItemName = "default~hdd"
+			model.Map.Pools = append(model.Map.Pools, cephosd.Pool{ID: 2, Name: ".mgr", Size: 1, CrushRule: 2})
+			if err := json.Unmarshal([]byte(`{"pools":[{"id":1,"stats":{"stored":1000}},{"id":2,"stats":{"stored":1}}]}`), &df); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		if got := model.WeightFactor(0, df, c.own, c.remapped); cmp.Compare(got, 1) != c.want {
 			t.Errorf("%s: WeightFactor = %g, want the direction %d", name, got, c.want)
 		}
 	}

@@ -235,7 +235,6 @@ func replacements(observed OverviewState, published []cephv1.OSDReplacement) []c
 			Operation:  string(entry.State.Operation),
 			Phase:      entry.Action.Phase,
 			WaitingFor: problem.Message,
-			Remedy:     problem.Remedy,
 			Reason:     entry.Action.Reason,
 			Since:      metav1.NewTime(observed.Now),
 		}
@@ -258,6 +257,11 @@ func replacements(observed OverviewState, published []cephv1.OSDReplacement) []c
 		}
 		if previous.Phase == item.Phase {
 			item.Since = previous.Since
+		}
+
+		// The remedy of a wait that ends by itself is for the case that it does not.
+		if entry.awaitsUser() || kit.Stalled(item.Since.Time, observed.Now) {
+			item.Remedy = problem.Remedy
 		}
 
 		item.Progress = drainProgress(entry, observed.Now, previous.Progress)
@@ -305,15 +309,16 @@ func (e Entry) problem() cephv1.Problem {
 	problem := e.Action.Problem
 	problem.Subject = ceph.OSDName(e.State.ID)
 	problem.Severity = cmp.Or(problem.Severity, cephv1.Waiting)
-
-	// Ceph's PG message changes constantly; fixed text avoids a status write each time.
-	if problem.Reason == "Draining" {
-		problem.Message = "its data is being moved to other OSDs"
-	}
 	if e.SpecAdvice != "" {
 		problem.Message += "; " + e.SpecAdvice
 	}
 	return problem
+}
+
+// awaitsUser reports whether the next step is the user's. In a sound replacement, that is the swap, and the uncordon after it.
+func (e Entry) awaitsUser() bool {
+	awaitsUncordon := e.Action.Reason == "Scanning" && e.State.NodeCordoned
+	return e.Action.NeedsPerson() || e.Action.Reason == spec.AwaitingSwap || awaitsUncordon
 }
 
 // newlyBlockedEvents returns a warning for each replacement that is blocked for another reason than in the previous status.

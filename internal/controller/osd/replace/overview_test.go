@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -44,25 +46,33 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// During a drain, the status shows the specific blocker if there is one.
-func TestDrainBlockerIsReported(t *testing.T) {
-	for _, c := range []struct{ reason, want string }{
-		{reason: "Draining", want: "its data is being moved to other OSDs (remedy: the hint)"},
-		{reason: "MetadataDeviceSuspect", want: "the message (remedy: the hint)"},
-		{reason: "SafetyUnknown", want: "the message (remedy: the hint)"},
-		{reason: "DrainStalled", want: "the message (remedy: the hint)"},
+// The status has the planner's message, which explains the remedy. It has that remedy once a person should act.
+func TestRemedyIsStoredWhenItIsDue(t *testing.T) {
+	now := time.Unix(1790000000, 0)
+	const withRemedy = "the message (remedy: the hint)"
+	for _, c := range []struct {
+		reason   string
+		severity cephv1.Severity
+		cordoned bool
+		lasted   time.Duration
+		want     string
+	}{
+		{reason: "Draining", lasted: time.Hour, want: withRemedy},
+		{reason: "SafetyUnknown", lasted: time.Hour, want: withRemedy},
+		{reason: "MetadataDeviceSuspect", severity: cephv1.Blocked, want: withRemedy},
+		{reason: "DrainStalled", severity: cephv1.Blocked, want: withRemedy},
+		{reason: "PGStatsOutdated", lasted: time.Minute, want: "the message"},
+		{reason: "Starting", cordoned: true, want: "the message"},
+		{reason: "Scanning", want: "the message"},
+		{reason: "Scanning", cordoned: true, want: withRemedy},
+		{reason: "AwaitingSwap", want: withRemedy},
 	} {
-		observed := OverviewState{
-			Now: time.Unix(1790000000, 0),
-			Entries: []Entry{
-				{
-					State:  plan.State{ID: 5},
-					Action: plan.Action{Kind: plan.Wait, Phase: cephv1.OSDReplacementDraining, Reason: c.reason, Message: "the message", Remedy: advice.Do("the hint")},
-				},
-			},
-		}
+		phase := cephv1.OSDReplacementDraining
+		action := plan.Action{Kind: plan.Wait, Phase: phase, Reason: c.reason, Severity: c.severity, Message: "the message", Remedy: advice.Do("the hint")}
+		observed := OverviewState{Now: now, Entries: []Entry{{State: plan.State{ID: 5, NodeCordoned: c.cordoned}, Action: action}}}
 
-		if got := replacements(observed, nil); len(got) != 1 || (cephv1.Problem{Message: got[0].WaitingFor, Remedy: got[0].Remedy}).String() != c.want {
+		got := replacements(observed, []cephv1.OSDReplacement{{ID: 5, Phase: phase, Since: metav1.NewTime(now.Add(-c.lasted))}})
+		if len(got) != 1 || (cephv1.Problem{Message: got[0].WaitingFor, Remedy: got[0].Remedy}).String() != c.want {
 			t.Errorf("%s: the replacements are %+v, want one that waits for %q", c.reason, got, c.want)
 		}
 	}

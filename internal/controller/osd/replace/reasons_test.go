@@ -21,6 +21,7 @@ import (
 // reasonConstants are the reasons that the code gives by a constant, by the name of that constant.
 var reasonConstants = map[string]string{
 	"AwaitingRoom":         spec.AwaitingRoom,
+	"AwaitingSwap":         spec.AwaitingSwap,
 	"InsufficientCapacity": spec.InsufficientCapacity,
 	"DoNotReconcileReason": plan.DoNotReconcileReason,
 }

@@ -132,9 +132,12 @@ func (req Request) instead(purpose, verb advice.Text) advice.Remedy {
 	return req.remedies().Cancel().Then(purpose).Plugin(req.Namespace, "osd %s %d", verb, req.ID)
 }
 
-// confirm returns the step that gives an annotation of the request the value that confirms it.
+// confirm returns the steps that cancel the request, or give its annotation the value that confirms it. The cancellation comes
+// first, because the annotation may have been set on the wrong Deployment.
 func (req Request) confirm(annotation, value string) advice.Remedy {
-	return advice.Do("confirm it").Kubectl(req.Namespace, "annotate --overwrite deployment %s %s=%s", spec.Name(req.ID), annotation, value)
+	return req.remedies().Cancel().
+		Then("only if osd.%d is meant, confirm the request, which destroys it", req.ID).
+		Kubectl(req.Namespace, "annotate --overwrite deployment %s %s=%s", spec.Name(req.ID), annotation, value)
 }
 
 // deleteDeployment returns the step that deletes the OSD's Deployment.

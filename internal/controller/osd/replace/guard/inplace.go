@@ -161,9 +161,9 @@ func deadOrConfirmed(ctx context.Context, target *live) error {
 // downSinceRequest reports whether the OSD was already down when the user requested its replacement, and has not started since.
 // That does not count for a request which accepts a loss of data.
 func downSinceRequest(ctx context.Context, target *live) (bool, error) {
-	boot := savedOn(target.deployment, target.ID).DownSinceBoot
+	seenDown := target.deployment.Annotations[spec.SeenDownAnnotation]
 	acceptsLoss := spec.ConsentOf(target.deployment.Annotations, target.ID) == spec.AcceptLoss
-	if boot == nil || acceptsLoss || spec.Replace.Automatic(target.deployment) {
+	if seenDown == "" || acceptsLoss || spec.Replace.Automatic(target.deployment) {
 		return false, nil
 	}
 
@@ -171,7 +171,7 @@ func downSinceRequest(ctx context.Context, target *live) (bool, error) {
 		return false, err
 	}
 	osd, _ := target.osdMap.Find(target.ID)
-	return osd.UpFrom == *boot, nil
+	return seenDown == spec.SeenDown(target.ID, osd.UpFrom), nil
 }
 
 // dataElsewhereOrGivenUp checks that the OSD is intact and down, and that Ceph serves all data without it. Failing

@@ -350,7 +350,7 @@ func (s *facts) readDesiredWeight(ctx context.Context, snapshot *view.View) {
 	if differs && s.Saved.Trial == nil {
 		s.DesiredWeight = weight
 	} else if s.Saved.Shrinks(bytes) {
-		s.readWeightTrial(ctx, snapshot, usage, node.CrushWeight, bytes)
+		s.readWeightTrial(ctx, snapshot, node.CrushWeight, bytes)
 	}
 }
 

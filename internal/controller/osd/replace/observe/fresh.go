@@ -75,7 +75,6 @@ func (s *facts) readNewRequest(ctx context.Context, live client.Reader, cl *ceph
 	// disk or the metadata device, so DiskSize is looked up again.
 	if hasRecord && s.Operation == spec.Replace {
 		req = requestOf(snapshot, s.ID, record, deployment)
-		s.Initial.DownSinceBoot = snapshot.DownSinceBoot(s.ID)
 		s.Initial.Set = check.Set(req)
 		s.Initial.DiskSize = diskSize(snapshot, s.Initial)
 	}

@@ -133,7 +133,7 @@ func (s *facts) askToStopWorkingOSD(ctx context.Context, snapshot *view.View) {
 	}
 
 	// The first OSD of a device stops only while all PGs are clean. That is not required of the others, because the first stop
-	// has degraded the PGs.
+	// has degraded the PGs. The budget requires nothing of OSDs that are down already.
 	request := budget.Request{Daemons: []string{ceph.OSDName(s.ID)}, RequireClean: true}
 	for _, sibling := range s.Siblings {
 		if sibling.OldOSDGone || !sibling.Running {

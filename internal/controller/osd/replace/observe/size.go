@@ -6,7 +6,6 @@ import (
 	"errors"
 	"sort"
 
-	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -115,7 +114,7 @@ func readFit(ctx context.Context, snapshot *view.View, sharing []plan.SavedState
 
 // readWeightTrial sets UntriedWeight, WeightProblem or DesiredWeight until the PGs of a new OSD fit on its smaller disk. The
 // OSD has the given CRUSH weight, and size bytes.
-func (s *facts) readWeightTrial(ctx context.Context, snapshot *view.View, usage cephosd.Usage, weight float64, size int64) {
+func (s *facts) readWeightTrial(ctx context.Context, snapshot *view.View, weight float64, size int64) {
 	trial := s.Saved.Trial
 	if !trial.Covers(weight) {
 		s.UntriedWeight = weight
@@ -128,12 +127,17 @@ func (s *facts) readWeightTrial(ctx context.Context, snapshot *view.View, usage 
 
 	own, ownErr := pg.New(snapshot.Cluster.Ceph).OnOSD(ctx, s.ID)
 	remapped, remappedErr := pg.New(snapshot.Cluster.Ceph).Remapped(ctx)
-	if err := cmp.Or(ownErr, remappedErr); err != nil {
+	df, dfErr := status.New(snapshot.Cluster.Ceph).DF(ctx)
+	if err := cmp.Or(ownErr, remappedErr, dfErr); err != nil {
 		s.WeightProblem = err.Error()
 		return
 	}
-	model := capacity.Model{Map: snapshot.OSDMap, Usage: usage}
-	s.DesiredWeight = s.Saved.NextWeight(size, model.WeightFactor(s.ID, own, remapped))
+	model, why := snapshot.Capacity(ctx)
+	if why != "" {
+		s.WeightProblem = why
+		return
+	}
+	s.DesiredWeight = s.Saved.NextWeight(size, model.WeightFactor(s.ID, df, own, remapped))
 }
 
 // dataSize returns the size in bytes of an old OSD's data volume. A PVC may have been expanded since it was recorded.

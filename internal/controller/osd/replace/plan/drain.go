@@ -164,5 +164,7 @@ func (s State) planDrain(phase cephv1.OSDReplacementPhase) Action {
 	case s.Safety == Unknown:
 		return s.wait(phase, "SafetyUnknown", "Ceph cannot determine yet whether the OSD is safe to destroy: "+s.safetyReason())
 	}
-	return s.wait(phase, "Draining", "data is being moved to other OSDs: "+s.safetyReason()).poll(PollData)
+
+	// Ceph's count of PGs is left out, because each change of it would cause a status write.
+	return s.wait(phase, "Draining", "its data is being moved to other OSDs").poll(PollData)
 }

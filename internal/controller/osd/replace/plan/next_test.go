@@ -416,7 +416,7 @@ func TestWaitsNameTheBlocker(t *testing.T) {
 			}),
 			wantPhase:  cephv1.OSDReplacementDraining,
 			wantReason: "Draining",
-			wantText:   "PGs are mapped to it",
+			wantText:   "its data is being moved",
 		},
 		{
 			state: drainingOSD(func(s *plan.State) {

@@ -47,9 +47,6 @@ type SavedState struct {
 	// Dead is when the OSD began to fail. It is saved at the stop if the failure has lasted long enough for the OSD to count
 	// as dead, because the stop removes the pod that shows the failure.
 	Dead *time.Time `json:"deadSince,omitempty"`
-	// DownSinceBoot is set if the OSD was already down when its replacement was requested. It is the OSD map epoch of the OSD's
-	// last start, and so shows whether the OSD has run since.
-	DownSinceBoot *int `json:"downSinceBoot,omitempty"`
 	// Consented is when the time limit of the consent to one copy fewer began. It is set when the consent is first seen, and
 	// reset when the OSD is stopped. It is nil without that consent.
 	Consented *time.Time `json:"consentedAt,omitempty"`

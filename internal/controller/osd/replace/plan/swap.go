@@ -224,7 +224,7 @@ func (s State) awaitSwap() Action {
 
 	// This is the usual wait. The cases below adapt it while a scan is pending, after the disk of an attempt has disappeared,
 	// and while the old OSD is not destroyed yet.
-	wait := s.wait(phase, "AwaitingSwap", "pull the disk "+s.Saved.DescribeDisk()+" and insert a new one").poll(PollUser)
+	wait := s.wait(phase, spec.AwaitingSwap, "pull the disk "+s.Saved.DescribeDisk()+" and insert a new one").poll(PollUser)
 	wait.Remedy = advice.Do("put a blank disk into node %s, in place of that one", s.Saved.Node)
 	switch {
 	case s.ScanPending && lastAttempt != nil:

@@ -38,7 +38,7 @@ import (
 //
 //   - Its disk has left its node.
 //   - Its pod has been failing for DeadAfter on a node that is in service, and nothing but the disk explains that.
-//   - It was already down when the user requested its replacement, and has not run since.
+//   - The plugin has seen it down when the user requested its replacement, and has not run since.
 
 // DeadAfter is how long an OSD whose disk is still there must fail before it counts as dead. A long log replay takes minutes.
 const DeadAfter = 5 * time.Minute
@@ -141,23 +141,8 @@ func (v *View) givenUpByUser(id int) bool {
 		return false
 	}
 
-	boot := v.DownSinceBoot(id)
-	saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], id)
-	if saved != nil {
-		boot = saved.DownSinceBoot
-	}
 	osd, _ := v.OSDMap.Find(id)
-	return err == nil && boot != nil && *boot == osd.UpFrom
-}
-
-// DownSinceBoot returns plan.SavedState.DownSinceBoot for a request that is accepted now. It returns nil if the request has been
-// refused before, because the OSD may have worked when it was made.
-func (v *View) DownSinceBoot(id int) *int {
-	if v.AnyRuns([]int{id}) || v.Deployments[id].Annotations[names.ReplaceRefusedAnnotation] != "" {
-		return nil
-	}
-	osd, _ := v.OSDMap.Find(id)
-	return &osd.UpFrom
+	return deployment.Annotations[spec.SeenDownAnnotation] == spec.SeenDown(id, osd.UpFrom)
 }
 
 // OutSince returns since when an OSD has been down and out on a ready node: the later of the time in
