@@ -313,7 +313,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
 
-	result := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(cl, observed), mismatchCondition(observed)}}
+	result := kit.Plan{Next: observed.nextCheck(cl), Conditions: []kit.Condition{upCondition(cl, observed), mismatchCondition(observed)}}
 	problems := slices.Clone(observed.Problems)
 	for _, decision := range observed.Decisions {
 		switch decision.Action {

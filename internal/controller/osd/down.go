@@ -48,8 +48,8 @@ type downOSD struct {
 // causesOfDownOSD lists the possible causes. Each returns nil if it does not apply, and hides those that follow it.
 var causesOfDownOSD = []func(downOSD) *cephv1.Problem{downOSD.nodeAway, downOSD.diskMissing, downOSD.volumeMissing, downOSD.podFails, downOSD.notBooting}
 
-// whyDown returns why OSD id, which has a Deployment, is down. The result's severity is Waiting unless a person must act.
-func (s *DaemonObserved) whyDown(cl *cephv1.CephCluster, id int) *cephv1.Problem {
+// downOSD collects what is known about OSD id, which has a Deployment.
+func (s *DaemonObserved) downOSD(cl *cephv1.CephCluster, id int) downOSD {
 	osd := downOSD{OSD: s.OSDs[id], id: id, cl: cl, observed: s}
 	osd.node = osd.CurrentDisk().Node
 	if pods := s.DownPods[id]; len(pods) > 0 {
@@ -58,7 +58,23 @@ func (s *DaemonObserved) whyDown(cl *cephv1.CephCluster, id int) *cephv1.Problem
 	}
 	_, nodeReadySince := kube.NodeReadiness(s.Nodes[osd.node])
 	osd.downFor = s.Now.Sub(view.FailingSince(osd.Workload.Deployment, s.DownPods[id], &nodeReadySince))
+	return osd
+}
 
+// nextCheck returns when to look at the OSDs again: after a minute, or as soon as one is down for longer than a restart takes.
+func (s *DaemonObserved) nextCheck(cl *cephv1.CephCluster) time.Duration {
+	next := time.Minute
+	for id := range s.DownPods {
+		if left := restartTime - s.downOSD(cl, id).downFor; left > 0 {
+			next = min(next, left)
+		}
+	}
+	return next
+}
+
+// whyDown returns why OSD id, which has a Deployment, is down. The result's severity is Waiting unless a person must act.
+func (s *DaemonObserved) whyDown(cl *cephv1.CephCluster, id int) *cephv1.Problem {
+	osd := s.downOSD(cl, id)
 	for _, cause := range causesOfDownOSD {
 		if problem := cause(osd); problem != nil {
 			return problem
