@@ -8,7 +8,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // outage returns why applications cannot use the filesystem, or nil. A rank that a daemon is taking over is work in progress.
@@ -33,8 +32,9 @@ func (s *state) outage(filesystem *cephv1.CephFilesystem) *kit.Wait {
 
 // damagedRank reports a rank whose metadata an MDS could not read. No MDS takes it until someone declares it repaired.
 func damagedRank(filesystem *cephv1.CephFilesystem, rank int) *kit.Wait {
-	remedy := advice.Do("read in the MDS's log what it could not read").
-		Kubectl(filesystem.Namespace, "logs -l "+names.FilesystemLabel+"=%s -c mds --tail=100", filesystem.Name).
+	// The MDS's own log buries the error under a dump of recent events, and goes with its pod.
+	remedy := advice.Do("find in the cluster log what the MDS could not read").
+		Plugin(filesystem.Namespace, "ceph log last 10000 error cluster").
 		Then("only once that object is back or its OSDs are up again, let an MDS try again; this repairs nothing").
 		Plugin(filesystem.Namespace, "ceph mds repaired %s:%d", filesystem.Name, rank).
 		Guide("operations/troubleshooting.md#a-filesystem-is-damaged")

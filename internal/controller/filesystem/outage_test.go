@@ -36,7 +36,7 @@ func TestDamagedRankIsOneOutageWithAWayOut(t *testing.T) {
 	cephFS := myfs()
 	play(t, childtest.Create(cephFS), ready(cephFS),
 		together(childtest.Strand(), stopAllMDSs(), damage),
-		childtest.ExpectOutage(cephFS, "rank 0 is damaged", "kubectl -n rook-ceph logs -l rook_file_system=myfs -c mds",
+		childtest.ExpectOutage(cephFS, "rank 0 is damaged", "kubectl castellan -n rook-ceph ceph log last 10000 error cluster",
 			"only once that object is back", "kubectl castellan -n rook-ceph ceph mds repaired myfs:0"),
 	)
 }
