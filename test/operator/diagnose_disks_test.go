@@ -236,11 +236,20 @@ func TestDiskOfAPurgedOSDIsNamedBeforeNewHardware(t *testing.T) {
 
 	for _, subject := range []string{"cluster", "node/" + node} {
 		answer := w.answerAbout(subject)
-		w.contains(answer, "it still holds osd.5, which was purged", "wipefs --all "+disk.Links[0])
+		w.contains(answer, "osd.5 no longer exists in Ceph")
+		if n := strings.Count(answer, "wipefs --all "+disk.Links[0]); n != 1 {
+			t.Errorf("why %s says %d times to wipe the disk, want once:\n%s", subject, n, answer)
+		}
 		if strings.Contains(answer, "add another host") {
 			t.Errorf("why %s asks for new hardware:\n%s", subject, answer)
 		}
 	}
+
+	t.Log("the disk is also named before the operator has reported it")
+	w.editStatus(func(s *cephv1.ClusterStatus) {
+		s.Problems = slices.DeleteFunc(s.Problems, func(p cephv1.Problem) bool { return p.Reason == "OSDPurged" })
+	})
+	w.contains(w.answerAbout("cluster"), "it still holds osd.5, which was purged", "wipefs --all "+disk.Links[0])
 }
 
 // The kubelet cannot map the volume of osd.2. Another node would not help, as it might for an application.

@@ -13,6 +13,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -78,6 +79,8 @@ func withDisks(f *Finding, cl *cephv1.CephCluster, osd string) *Finding {
 type nodeDisks struct {
 	node    string
 	devices []wire.Device
+	// purged has the OSD on each device whose reason is purgedOSD, by the device's path.
+	purged map[string]string
 	// readFailure, if set, explains why there are no devices.
 	readFailure *Finding
 }
@@ -102,7 +105,7 @@ func (q *inquiry) deviceReports(namespace string) []nodeDisks {
 				n.readFailure = newFinding("disks of "+n.node).is(Unknown, "%v", err)
 			}
 			records, _ := reports.Records(byName[name]) // without them, no disk counts as that of a purged OSD
-			q.markPurged(namespace, n.devices, records)
+			n.purged = q.markPurged(namespace, n.devices, records)
 			all = append(all, n)
 		}
 		return all
@@ -112,11 +115,13 @@ func (q *inquiry) deviceReports(namespace string) []nodeDisks {
 // purgedOSD replaces the reason of a disk that holds an OSD which Ceph no longer has. A node cannot know that.
 const purgedOSD wire.DeviceReason = "PurgedOSD"
 
-// markPurged changes the devices of a node that hold a purged OSD. records are the OSDs that the node has found.
-func (q *inquiry) markPurged(namespace string, devices []wire.Device, records []reports.Record) {
+// markPurged changes the devices of a node that hold a purged OSD, and returns those OSDs by their devices' paths. records are
+// the OSDs that the node has found.
+func (q *inquiry) markPurged(namespace string, devices []wire.Device, records []reports.Record) map[string]string {
 	if !hasAnswered(q.cephCluster(namespace)) || q.ceph(namespace).failure != nil {
-		return
+		return nil
 	}
+	purged := map[string]string{}
 
 	// A disk can hold several OSDs, or the metadata of another, and is in use while any of them exists.
 	for i, d := range devices {
@@ -129,8 +134,10 @@ func (q *inquiry) markPurged(namespace string, devices []wire.Device, records []
 			devices[i].Use = false
 			devices[i].Reason = purgedOSD
 			devices[i].Message = fmt.Sprintf("it still holds osd.%d, which was purged from Ceph", held[0].ID)
+			purged[d.Path] = ceph.OSDName(held[0].ID)
 		}
 	}
+	return purged
 }
 
 // unusedSelectedDisks explains the selected disks that serve no OSD, for a cluster that lacks OSDs. Another OSD on a node
@@ -190,7 +197,10 @@ func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding)
 
 		// A filter also matches the system disk and its partitions, which nobody expects to become OSDs.
 		expected := disk.Named || disk.Type != device.Partition
+		reported := q.reported(namespace, withReasons("OSDPurged"), about(n.purged[disk.Path]))
 		switch {
+		case len(reported) > 0: // the operator names the same disk, and one fault is one cause
+			f = reported[0]
 		case disk.Reason == purgedOSD && q.servesAllData(namespace):
 			f.Message += "; Ceph has all data without it, and a wiped disk gets a new OSD"
 			wipe := &wire.Wipe{ByID: disk.ByID}
