@@ -100,3 +100,21 @@ func TestReportThatCephRefutesIsDropped(t *testing.T) {
 		t.Errorf("want one problem, whose effects do not repeat that osd.1 is down:\n%s", answer)
 	}
 }
+
+// The pod of osd.2 keeps failing while its replacement waits for a new volume.
+func TestRequestedReplacementIsNotAdvisedAgain(t *testing.T) {
+	w := newWorld(t)
+	w.sim.Break("osd.2", true)
+	w.react()
+	w.report(cephv1.Problem{
+		Type: names.ConditionDegraded, Reason: "PodNotRunning", Severity: cephv1.Blocked, Subject: "osd.2", Message: "its pod has failed",
+		Remedy: advice.Do("replace it").Plugin(ns, "osd replace 2"),
+	})
+	w.editStatus(func(s *cephv1.ClusterStatus) {
+		s.CephStorage.Replacements = []cephv1.OSDReplacement{{ID: 2, Phase: cephv1.OSDReplacementAccepted, WaitingFor: "a new volume"}}
+	})
+
+	if answer := w.answerAbout("cluster"); !strings.Contains(answer, "its replacement is waiting") || strings.Contains(answer, "Do:") {
+		t.Errorf("want the replacement as work in progress, and nothing to do:\n%s", answer)
+	}
+}

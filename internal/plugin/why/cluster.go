@@ -92,12 +92,13 @@ var statedElsewhere = ofType(names.ConditionCephxKeysRotated, names.ConditionDel
 // repeatsOther reports whether another finding about a cluster says what one of its reports says.
 func (q *inquiry) repeatsOther(cl *cephv1.CephCluster, r cephv1.Problem) bool {
 	sameReason := matching(q.storedReports(cl.Namespace), withReasons(r.Reason))
+	isReplaced := slices.ContainsFunc(plugin.ReplacementsOf(cl), func(entry cephv1.OSDReplacement) bool { return ceph.OSDName(entry.ID) == r.Subject })
 
 	switch {
 	case statedElsewhere(r), awaitsCluster(r.Reason) && !isSummary(r), r.Reason == "ImageNotAccepted", r.Reason == kit.ReasonStalled:
 		return true
-	case r.Type == names.ConditionOSDsUp:
-		return slices.ContainsFunc(plugin.ReplacementsOf(cl), func(entry cephv1.OSDReplacement) bool { return ceph.OSDName(entry.ID) == r.Subject })
+	case isReplaced && (r.Type == names.ConditionOSDsUp || isSummary(r)):
+		return true // their remedies would bring the OSD back, or request its replacement again
 	case r.Type == names.ConditionNodeLost:
 		return len(cl.Status.LostNodes) > 0
 	case isSummary(r) && !slices.ContainsFunc(cl.Status.Problems, ofType(r.Type)):
