@@ -371,7 +371,7 @@ func (s State) overlapWarning(have pool.Detail) *cephv1.Problem {
 			if rootByRule[s.Pools[name].CrushRule] == root {
 				return &cephv1.Problem{
 					Message: fmt.Sprintf("the PG autoscaler skips pool %s because its root %s overlaps root %s of pool %s", have.Name, ownRoot, root, name),
-					Remedy:  advice.Do("give every pool a deviceClass, including .mgr"),
+					Remedy:  advice.Do("give every pool a deviceClass, including .mgr, which can move data").Guide("guides/block-storage.md#add-a-pool-on-ssds"),
 				}
 			}
 		}
