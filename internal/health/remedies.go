@@ -198,10 +198,12 @@ var (
 		steps:   advice.Do("repair the metadata pool, to which a write has failed; then let another MDS take over"),
 		pattern: regexp.MustCompile(`^mds\.([\w.-]+)\(mds\.\d+\): `), command: "mds fail ${1}",
 	}
-	noStandby   = remedy{steps: advice.Do("check that spec.metadataServer.placement of the CephFilesystem leaves a node for each of its pods, two per activeCount")}
+	noStandby = remedy{steps: advice.Do("check that spec.metadataServer.placement of the CephFilesystem " +
+		"leaves a node for each of its pods, two per activeCount")}
 	mdsMemory   = remedy{steps: advice.Do("raise the memory in spec.metadataServer.resources of the CephFilesystem")}
 	stuckClient = remedy{steps: advice.Do("restart the pods that mount this filesystem on the client's node; if they hang, reboot that node")}
-	slowMDS     = remedy{steps: advice.Do("repair slow or missing OSDs first; if there are none, raise the CPU in spec.metadataServer.resources of the CephFilesystem")}
+	slowMDS     = remedy{steps: advice.Do("repair slow or missing OSDs first").
+			Then("if there are none, raise the CPU in spec.metadataServer.resources of the CephFilesystem")}
 )
 
 // All daemons

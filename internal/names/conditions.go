@@ -178,7 +178,7 @@ const (
 	ConditionDiskSwapped = "DiskSwapped"
 
 	// ConditionDeviceSetsApplied is False while existing OSDs differ from their device set, or a finalizer holds a
-	// deleted PVC.
+	// deleted PVC. It also names the PVCs that a replaced OSD has left.
 	// +on=CephCluster +polarity=healthy +see=guides/osds-on-pvcs.md#troubleshooting
 	ConditionDeviceSetsApplied = "DeviceSetsApplied"
 

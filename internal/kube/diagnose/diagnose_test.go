@@ -248,7 +248,7 @@ func TestRebootIsNoCrash(t *testing.T) {
 		}}
 
 		if got, _ := LastRestart(p); (got.Problem != "") != c.reported {
-			t.Errorf("%s: the diagnosis is %q, want one: %t", name, got, c.reported)
+			t.Errorf("%s: the diagnosis is %q, want one: %t", name, got.Problem, c.reported)
 		}
 	}
 }

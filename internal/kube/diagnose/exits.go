@@ -30,7 +30,8 @@ var exits = []failure{
 		"the node's CPU is too old for the image",
 		do("change {image} to an image for older CPUs; if node {node} is a virtual machine, give it the host's CPU type instead")),
 	when(`is not a shared (or slave )?mount`,
-		"mounts cannot propagate between the pod and the node", do("on node {node}, also at each boot and before its kubelet starts, run").Command("mount --make-rshared /")),
+		"mounts cannot propagate between the pod and the node",
+		do("on node {node}, also at each boot and before its kubelet starts, run").Command("mount --make-rshared /")),
 	when(`error mounting .*volume-subpaths/.*no such file or directory`,
 		"a ConfigMap or Secret changed while the kubelet mounted one of its files", do("unless the kubelet's next try works, delete the pod").Command(deletePod)),
 	when(`(secret|configmap) "[^"]*" not found|couldn't find key \S+ in (Secret|ConfigMap)`,
@@ -73,7 +74,8 @@ var exits = []failure{
 		"Ceph cannot read a setting", do("correct that setting in ConfigMap rook-config-override or spec.cephConfig")),
 	when(`unable to find any IP(v[46])? address in networks|Failed to pick (public|cluster) address`,
 		"the node has no address in Ceph's network",
-		do("give node {node} an address in that network, or correct spec.network.addressRanges and ipFamily, or public_network and cluster_network in Ceph's settings")),
+		do("give node {node} an address in that network, or correct spec.network.addressRanges and ipFamily, "+
+			"or public_network and cluster_network in Ceph's settings")),
 	when(`on disk data includes unsupported features|The disk uses features unsupported|recorded min_mon_release|not writeable with daemon features`,
 		"its data is of another Ceph release", do("keep its data, and set {image} back to the release that last ran; Ceph cannot be downgraded")),
 

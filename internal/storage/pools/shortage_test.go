@@ -111,7 +111,7 @@ func TestMissingOSDsOfANewClusterAreNoProblem(t *testing.T) {
 
 func TestUnknownNameGetsTheKnownOnes(t *testing.T) {
 	for want, spec := range map[string]cephv1.PoolSpec{
-		"name a root that exists: default": {CrushRoot: "defualt"},
+		"name a root that exists: default": {CrushRoot: "standard"},
 		"name a class that exists: ssd":    {DeviceClass: "nvme"},
 	} {
 		cluster := newZonedCluster(t, "", "", "")

@@ -152,7 +152,8 @@ func (s state) checkBinding() error {
 			"bucket %s does not exist in %s",
 			s.Bucket, cmp.Or(s.Endpoint, "CephObjectStore "+s.Store.String()))
 	case s.bucket != nil && !s.Granted && !s.createdBucket() && !handedOver:
-		return blockedUntil(ReasonNotOwned, advice.Do("change the name, or use a StorageClass that names the bucket; if the claim was renamed or moved, delete the earlier one"),
+		return blockedUntil(ReasonNotOwned, advice.Do("change the name, or use a StorageClass that names the bucket").
+			Then("if the claim was renamed or moved, delete the earlier one"),
 			"spec.bucketName: bucket %s exists and does not belong to this claim", s.Bucket)
 	case s.Granted && !s.markerMatches():
 		return blockedUntil(ReasonNotOwned, advice.Do("create the claim again to use that one"),

@@ -61,7 +61,9 @@ func (s zoneState) refusal() kit.Plan {
 	case s.want.ZoneGroup != s.site.Group:
 		return invalidSpec("spec.zoneGroup: the zone is in zone group " + s.site.Group + " and cannot move")
 	case s.realm.Zone == nil && s.record.ID != "":
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoZone, Message: "the zone is missing from pool " + rgw.RootPool, Remedy: advice.Do("restore it"), Severity: cephv1.Blocked}}
+		return kit.Plan{Wait: &kit.Wait{
+			Reason: ReasonNoZone, Severity: cephv1.Blocked, Message: "the zone is missing from pool " + rgw.RootPool, Remedy: advice.Do("restore it"),
+		}}
 	case s.joinWait == nil && s.link.forRealm(*s.realm).key.IsZero():
 		return invalidSpec("realm " + s.site.Realm + ": " + s.link.problem())
 	}

@@ -65,7 +65,8 @@ func differences(osd Existing, onDisk int, observed Observed) (found []differenc
 
 	want := osd.Spec.Config
 	otherClass := want.DeviceClass != "" && osd.Class != "" && want.DeviceClass != osd.Class
-	add(otherClass && !observed.Allowed.Class, "deviceClass is not applied to", advice.Do("if you want that, set spec.storage.allowDeviceClassUpdate, which moves data"))
+	add(otherClass && !observed.Allowed.Class, "deviceClass is not applied to",
+		advice.Do("if you want that, set spec.storage.allowDeviceClassUpdate, which moves data"))
 
 	root := observed.Have[osd.Record.ID].Root
 	otherRoot := observed.Root != "" && root != "" && observed.Root != root

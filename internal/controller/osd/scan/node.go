@@ -151,7 +151,9 @@ func unavailableNode(observed Observed, node selection.Node) cephv1.Problem {
 }
 
 // startPrepareJob creates a node's Job unless something prevents it.
-func startPrepareJob(cl *cephv1.CephCluster, observed Observed, node selection.Node, request wire.Provision, plan *kit.Plan) (nodeState, cephv1.Problem, error) {
+func startPrepareJob(
+	cl *cephv1.CephCluster, observed Observed, node selection.Node, request wire.Provision, plan *kit.Plan,
+) (nodeState, cephv1.Problem, error) {
 	if observed.Resolved.Waiting[node.Name] != "" {
 		return nodeUnavailable, unavailableNode(observed, node), nil
 	}

@@ -353,7 +353,8 @@ func roomToDrain(req Request) *cephv1.Problem {
 
 	// Only a dead OSD is given up without consent. An OSD that runs, or that is down for another reason than its disk, is not dead.
 	case req.DeviceWorks && !mayStop:
-		return refuse(spec.InsufficientCapacity, advice.Remedy(req.NoRoom.Remedy).Otherwise(oneCopyFewer), "%s cannot be drained: %s", req.drainedOSDNames(), req.NoRoom.Message)
+		return refuse(spec.InsufficientCapacity, advice.Remedy(req.NoRoom.Remedy).Otherwise(oneCopyFewer),
+			"%s cannot be drained: %s", req.drainedOSDNames(), req.NoRoom.Message)
 	case req.Excuse != nil && !mayStop:
 		return refuse(spec.InsufficientCapacity, advice.Remedy(req.Excuse.Remedy).Otherwise(oneCopyFewer),
 			"%s cannot be drained (%s), and is not known to be dead: %s", req.drainedOSDNames(), req.NoRoom.Message, req.Excuse.Message)
