@@ -168,8 +168,8 @@ func (o downOSD) podFails() *cephv1.Problem {
 		return problem
 	}
 	problem.Severity = o.blockedUnlessRestarting()
-	problem.Remedy = advice.Do("read its log").Kubectl(o.cl.Namespace, "logs deployment/%s --all-containers", spec.Name(o.id)).
-		Guide("operations/troubleshooting.md#an-osd-is-down")
+	problem.Remedy = advice.Do("read its log").Kubectl(o.cl.Namespace, "logs deployment/%s --all-containers --ignore-errors", spec.Name(o.id)).
+		And(o.replace("only if that shows a failed disk, replace it"))
 	return problem
 }
 

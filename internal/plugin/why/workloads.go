@@ -376,13 +376,11 @@ func (q *inquiry) podProblem(f *Finding, pod *corev1.Pod) {
 
 	// A finding keeps its first remedy, so this one applies only if the cases above had none.
 	if diagnose.Started(pod) {
-		remedy := advice.Do("read its log").Kubectl(pod.Namespace, "logs %s --all-containers --ignore-errors", pod.Name)
-
-		// Reading ends nothing, so the operator's way out for an OSD follows.
+		// Reading ends nothing, and only the operator's remedy for an OSD goes on to a way out.
 		for _, r := range q.reports(pod.Namespace, ofType(names.ConditionOSDsUp), about("osd."+pod.Labels[names.OSDIDLabel])) {
-			remedy = remedy.And(r.Remedy)
+			f.suggest(r.Remedy)
 		}
-		f.suggest(remedy)
+		f.suggest(advice.Do("read its log").Kubectl(pod.Namespace, "logs %s --all-containers --ignore-errors", pod.Name))
 	}
 
 	if diagnosis.Crashed != "" {
