@@ -98,7 +98,8 @@ var (
 	mgrDown         = remedy{steps: advice.Do("bring a mgr back").Guide("operations/troubleshooting.md#a-mgr-or-mds-hangs")}
 	moduleCannotRun = remedy{steps: advice.Do("disable the module in spec.mgr.modules, or use a Ceph image that has what the module needs")}
 	moduleCrashed   = remedy{steps: crashed.steps.Then("restart the modules").Command(ceph + "mgr fail")}
-	moduleFailed    = remedy{steps: advice.Do("correct the setting that the module names, if any, and restart the modules").Command(ceph + "mgr fail")}
+	moduleFailed    = remedy{steps: advice.Do("look for a wrong setting of that module, such as an old address, and remove it").Command(ceph + "config dump").
+			Guide("operations/troubleshooting.md#a-mgr-module-has-failed").Then("then restart the modules").Command(ceph + "mgr fail")}
 )
 
 // OSDs and their disks

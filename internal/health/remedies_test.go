@@ -38,6 +38,11 @@ func TestCommandsNameWhatCephNames(t *testing.T) {
 			want: "mds repaired my-fs:0",
 		},
 		{
+			name: "a restart alone would not cure a module's wrong setting",
+			code: "MGR_MODULE_ERROR", text: "Module 'dashboard' has failed: No socket could be created",
+			want: "config dump && mgr fail",
+		},
+		{
 			name: "a name that a shell would interpret gets no command",
 			code: "POOL_APP_NOT_ENABLED", text: "x|application not enabled on pool 'a;reboot'",
 			want: "",
