@@ -26,15 +26,15 @@ import (
 // maxCauses limits the causes, so that the figures below them stay on the screen while many things are wrong.
 const maxCauses = 3
 
-// screenLines is the height that the status keeps to during a problem, unless the problems alone need more.
+// screenLines is the height that the status keeps to, unless its problems or its first warning need more.
 const screenLines = 30
 
 // Render writes the verdict and the worst causes, and then the figures. With -o wide, it writes all causes and all lists.
 func (v View) Render(out io.Writer) error {
 	page := display.NewPage(out)
 
-	// A problem must not scroll out of sight. Warnings, notes and versions make room for it.
-	brief := v.Diagnosis.State == why.Problem && !page.Wide() && !v.fitsScreen()
+	// A problem, or else the worst warning, must not scroll out of sight. Other warnings, notes and versions make room for it.
+	brief := v.Diagnosis.Causes() > 0 && !page.Wide() && !v.fitsScreen()
 	v.writeSummary(page, brief)
 
 	// A problem usually holds up an upgrade, so the stages' times would mean little.
@@ -78,8 +78,11 @@ func (v View) writeSummary(page display.Page, brief bool) {
 	switch {
 	case page.Wide():
 		limit = v.Diagnosis.Causes()
-	case brief:
+	case brief && v.Diagnosis.State == why.Problem:
 		limit = min(limit, len(v.Diagnosis.RootCauses))
+		software = nil
+	case brief:
+		limit = 1
 		software = nil
 	}
 

@@ -47,6 +47,24 @@ func TestStatusWithOneOutageFitsTheScreen(t *testing.T) {
 	}
 }
 
+func TestStatusWithLongWarningsFitsTheScreen(t *testing.T) {
+	v := sampleView()
+	v.AllDevices = false
+	v.Problems = nil
+	v.Upgrade = nil
+	v.Diagnosis.State = why.Warning
+	v.Diagnosis.RootCauses = nil
+	for i := range 3 {
+		warning := why.Finding{Subject: fmt.Sprint("pool ", i), Message: strings.Repeat("a word ", 70), Steps: advice.Do("step %d", i)}
+		v.Diagnosis.RootCauses = append(v.Diagnosis.RootCauses, warning)
+	}
+
+	out := rendered(t, v)
+	if lines := strings.Count(out, "\n"); lines > 30 || !strings.Contains(out, "step 0") || !strings.Contains(out, "worst 1 of 3 causes") {
+		t.Errorf("got %d lines, want the first remedy and a count of the other causes in 30:\n%s", lines, out)
+	}
+}
+
 func TestRecoveryShowsWhatIsLeftAndItsRate(t *testing.T) {
 	for _, c := range []struct {
 		state string
