@@ -117,4 +117,11 @@ func TestRequestedReplacementIsNotAdvisedAgain(t *testing.T) {
 	if answer := w.answerAbout("cluster"); !strings.Contains(answer, "its replacement is waiting") || strings.Contains(answer, "Do:") {
 		t.Errorf("want the replacement as work in progress, and nothing to do:\n%s", answer)
 	}
+
+	t.Log("nor does its pod explain that the new volume's pod cannot start")
+	w.report(cephv1.Problem{
+		Type: names.ConditionDegraded, Reason: "PodNotRunning", Severity: cephv1.Blocked, Message: "the prepare pod is unschedulable",
+		Remedy: advice.Do("check the StorageClass"),
+	})
+	w.why("cluster", "problem|*the prepare pod is unschedulable => check the StorageClass")
 }

@@ -11,7 +11,6 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -92,12 +91,11 @@ var statedElsewhere = ofType(names.ConditionCephxKeysRotated, names.ConditionDel
 // repeatsOther reports whether another finding about a cluster says what one of its reports says.
 func (q *inquiry) repeatsOther(cl *cephv1.CephCluster, r cephv1.Problem) bool {
 	sameReason := matching(q.storedReports(cl.Namespace), withReasons(r.Reason))
-	isReplaced := slices.ContainsFunc(plugin.ReplacementsOf(cl), func(entry cephv1.OSDReplacement) bool { return ceph.OSDName(entry.ID) == r.Subject })
 
 	switch {
 	case statedElsewhere(r), awaitsCluster(r.Reason) && !isSummary(r), r.Reason == "ImageNotAccepted", r.Reason == kit.ReasonStalled:
 		return true
-	case isReplaced && (r.Type == names.ConditionOSDsUp || isSummary(r)):
+	case hasReplacement(cl, r.Subject) && (r.Type == names.ConditionOSDsUp || isSummary(r)):
 		return true // their remedies would bring the OSD back, or request its replacement again
 	case r.Type == names.ConditionNodeLost:
 		return len(cl.Status.LostNodes) > 0
@@ -263,7 +261,11 @@ func (q *inquiry) troubledDaemons(f *Finding, namespace string) []*Finding {
 	var list corev1.PodList
 	q.list(f, &list, client.InNamespace(namespace), client.HasLabels{daemonType}, client.Limit(maxListed))
 	if list.Continue == "" {
-		return explainFew(unready(list.Items), q.pod)
+		// An OSD's replacement says more than its pod, whose remedy would request it again.
+		isReplaced := func(pod corev1.Pod) bool {
+			return hasReplacement(q.cephCluster(namespace), "osd."+pod.Labels[names.OSDIDLabel])
+		}
+		return explainFew(unready(slices.DeleteFunc(list.Items, isReplaced)), q.pod)
 	}
 
 	others, _ := labels.Parse(daemonType + "," + daemonType + "!=osd") // a constant

@@ -3,11 +3,13 @@ package why
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
@@ -18,6 +20,11 @@ import (
 // example to make a warning of it.
 func (q *inquiry) replacements(cl *cephv1.CephCluster, adjust func(*Finding) *Finding) []*Finding {
 	return explainFew(plugin.ReplacementsOf(cl), func(r cephv1.OSDReplacement) *Finding { return adjust(q.replacement(cl.Namespace, r)) })
+}
+
+// hasReplacement reports whether a subject, such as osd.3, is being replaced, removed or migrated.
+func hasReplacement(cl *cephv1.CephCluster, subject string) bool {
+	return slices.ContainsFunc(plugin.ReplacementsOf(cl), func(entry cephv1.OSDReplacement) bool { return ceph.OSDName(entry.ID) == subject })
 }
 
 // phaseWords describes the phases in which an operation is not simply under way.
