@@ -109,6 +109,16 @@ func TestRecentSlowRequestsAreAWarning(t *testing.T) {
 	w.why("cluster", "ok")
 }
 
+func TestPastSlowRequestsDoNotHideAShortage(t *testing.T) {
+	w := newWorld(t)
+	w.ceph.SetHealth("SLOW_OPS", "HEALTH_WARN", "3 slow ops, oldest one blocked for 40 sec, osd.1 has slow ops")
+	w.ceph.ClearHealth("SLOW_OPS")
+	w.must(ceph.Discard(w.ceph.Mon(t.Context(), ceph.Cmd("osd pool set", "pool", "vms", "var", "size", "val", "4"))))
+	w.ceph.Tick(20)
+
+	w.why("pool/vms", "warning|pool vms: cannot become clean: * => add another host*")
+}
+
 func TestPoolWithoutEnoughHostsNamesTheEdit(t *testing.T) {
 	w := newWorld(t)
 	w.must(ceph.Discard(w.ceph.Mon(t.Context(), ceph.Cmd("osd pool set", "pool", "vms", "var", "size", "val", "4"))))

@@ -280,8 +280,9 @@ func troubledPGs(s status.Status) *Finding {
 // It omits a check about daemons that are down if f is as severe as that check already.
 func (q *inquiry) withChecks(f *Finding, namespace string, subject health.Subject) *Finding {
 	for _, check := range health.About(q.ceph(namespace).checks, subject) {
+		// A check that has cleared is not the cause of a present trouble, and must not hide it.
 		alreadyAsSevere := f.State == Problem || (f.State == Warning && !check.Problem)
-		if check.Down != "" && alreadyAsSevere {
+		if (check.Down != "" || check.Cleared) && alreadyAsSevere {
 			continue
 		}
 
