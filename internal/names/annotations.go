@@ -98,6 +98,11 @@ const (
 	// +on=OSD Deployment +setBy=user
 	ReplaceWithAnnotation = Prefix + "replace-osd-with"
 
+	// ReplaceSeenDownAnnotation shows that the OSD was already down when its replacement was requested. The operator cannot
+	// find that out, because it may see a request long after it was made.
+	// +on=OSD Deployment +setBy=plugin
+	ReplaceSeenDownAnnotation = Prefix + "replace-seen-down"
+
 	// ReplaceAbandonAnnotation abandons the replacement and purges the OSD. Its value must be a confirmation with the
 	// OSD's ID.
 	// +on=OSD Deployment +setBy=user

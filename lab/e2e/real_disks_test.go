@@ -396,7 +396,6 @@ func (r realDisks) damagedStore(t *testing.T) {
 	advice := r.untilOutputMatches(t, fmt.Sprint("kubectl castellan why osd.", o.id), `(?is)(?:bluefs|superblock).*(kubectl castellan [^\n]*--same-disk)`)
 	r.terminal(t).run(t, fmt.Sprint(advice[1], " --confirm yes-really-replace-osd-", o.id))
 
-	// An OSD that might still start is not given up at once.
 	begun := time.Now()
 	testlab.Until(t, 2*stepTimeout, "the old OSD is destroyed", func(context.Context) error {
 		m, err := r.seen.osd(o.id)

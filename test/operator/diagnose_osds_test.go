@@ -130,7 +130,7 @@ func TestReplaceAsksBeforeItTakesAWorkingOSDOut(t *testing.T) {
 	for id, want := range []string{"", spec.SeenDown(1, osdMap.OSDs[1].UpFrom)} {
 		var d appsv1.Deployment
 		w.must(w.client.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: spec.Name(id)}, &d))
-		if got := d.Annotations[spec.SeenDownAnnotation]; got != want {
+		if got := d.Annotations[names.ReplaceSeenDownAnnotation]; got != want {
 			t.Errorf("osd.%d is recorded as down with %q, want %q", id, got, want)
 		}
 	}

@@ -123,6 +123,7 @@ func TestConsentEnds(t *testing.T) {
 					step.wantAllReplaced(),
 					step.wantNoNoout(),
 				),
+				step.waitMinutes(1), // Ceph marks the OSD out about now, so the cluster is not steady yet
 			),
 		},
 	})

@@ -208,7 +208,7 @@ func (env *testEnv) editDeployment(ctx context.Context, id int, f func(*appsv1.D
 	if request := d.Annotations[names.ReplaceAnnotation]; request != "" && request != earlierRequest {
 		m, _ := cephosd.New(env.ceph).Dump(ctx)
 		if osd, found := m.Find(id); found && !bool(osd.Up) {
-			d.Annotations[spec.SeenDownAnnotation] = spec.SeenDown(id, osd.UpFrom)
+			d.Annotations[names.ReplaceSeenDownAnnotation] = spec.SeenDown(id, osd.UpFrom)
 		}
 	}
 	return env.client.Update(ctx, &d)

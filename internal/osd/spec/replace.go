@@ -74,11 +74,7 @@ func OnSameDisk(annotations map[string]string) bool {
 	return annotations[names.ReplaceWithAnnotation] == SameDisk && !metadata
 }
 
-// SeenDownAnnotation shows that an OSD was already down when its replacement was requested. The plugin writes it together with
-// the request. The operator cannot find that out, because it may see a request long after it was made.
-const SeenDownAnnotation = names.Prefix + "replace-seen-down"
-
-// SeenDown returns the value of SeenDownAnnotation for an OSD whose last start was in the OSD map epoch upFrom. The value
+// SeenDown returns the value of names.ReplaceSeenDownAnnotation for an OSD whose last start was in the OSD map epoch upFrom. The value
 // therefore no longer matches once the OSD has started again.
 func SeenDown(id, upFrom int) string { return fmt.Sprintf("osd-%d-up-from-%d", id, upFrom) }
 

@@ -67,7 +67,7 @@ func Replace(ctx context.Context, p *plugin.Plugin, target plugin.Target, ids []
 
 		seenDown, err := confirm()
 		if value, down := seenDown[o.ID]; down {
-			r.Set[spec.SeenDownAnnotation] = value
+			r.Set[names.ReplaceSeenDownAnnotation] = value
 		}
 		return r, err
 	}

@@ -31,7 +31,7 @@ func RequestCancel(o OSD) (Request, error) {
 	}
 
 	request := Request{Message: fmt.Sprintf("osd.%d: cancellation requested", o.ID)}
-	for _, a := range []string{names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation, spec.SeenDownAnnotation} {
+	for _, a := range []string{names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation, names.ReplaceSeenDownAnnotation} {
 		if o.hasAnnotation(a) {
 			request.Remove = append(request.Remove, a)
 		}

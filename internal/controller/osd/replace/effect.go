@@ -263,7 +263,7 @@ func clearRefusal(b *builder) {
 // forgetRequest removes what is left of a refused request that the user has withdrawn.
 func forgetRequest(b *builder) {
 	clearRefusal(b)
-	b.removeAnnotations(names.ReplaceWithAnnotation, spec.SeenDownAnnotation)
+	b.removeAnnotations(names.ReplaceWithAnnotation, names.ReplaceSeenDownAnnotation)
 }
 
 // accept stores the initial saved state, and takes the Deployment over from the osd controller.
@@ -330,7 +330,7 @@ func release(b *builder) {
 		return
 	}
 
-	b.removeAnnotations(b.Operation.Annotation(), names.OSDOutSinceAnnotation, spec.SeenDownAnnotation)
+	b.removeAnnotations(b.Operation.Annotation(), names.OSDOutSinceAnnotation, names.ReplaceSeenDownAnnotation)
 	if b.Operation == spec.Replace {
 		b.removeAnnotations(names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation) // The disk was named for this request only.
 	}
@@ -389,7 +389,7 @@ func handover(b *builder) {
 
 	// Every request was made for the old OSD, and must not apply to the new one.
 	b.removeAnnotations(names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.RemoveAnnotation,
-		names.MigrateAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation, spec.SeenDownAnnotation)
+		names.MigrateAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation, names.ReplaceSeenDownAnnotation)
 
 	b.toSave.Replaced = b.UUID
 	b.annotate(names.ReplacedAnnotation, b.toSave.Encode())

@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
@@ -161,7 +162,7 @@ func deadOrConfirmed(ctx context.Context, target *live) error {
 // downSinceRequest reports whether the OSD was already down when the user requested its replacement, and has not started since.
 // That does not count for a request which accepts a loss of data.
 func downSinceRequest(ctx context.Context, target *live) (bool, error) {
-	seenDown := target.deployment.Annotations[spec.SeenDownAnnotation]
+	seenDown := target.deployment.Annotations[names.ReplaceSeenDownAnnotation]
 	acceptsLoss := spec.ConsentOf(target.deployment.Annotations, target.ID) == spec.AcceptLoss
 	if seenDown == "" || acceptsLoss || spec.Replace.Automatic(target.deployment) {
 		return false, nil

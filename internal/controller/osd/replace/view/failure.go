@@ -142,7 +142,7 @@ func (v *View) givenUpByUser(id int) bool {
 	}
 
 	osd, _ := v.OSDMap.Find(id)
-	return deployment.Annotations[spec.SeenDownAnnotation] == spec.SeenDown(id, osd.UpFrom)
+	return deployment.Annotations[names.ReplaceSeenDownAnnotation] == spec.SeenDown(id, osd.UpFrom)
 }
 
 // OutSince returns since when an OSD has been down and out on a ready node: the later of the time in
