@@ -245,6 +245,13 @@ func TestDiskOfAPurgedOSDIsNamedBeforeNewHardware(t *testing.T) {
 		}
 	}
 
+	t.Log("the summary of that report is not about the node's other disks")
+	w.report(cephv1.Problem{Type: names.ConditionDegraded, Reason: "OSDPurged", Severity: cephv1.Blocked, Message: "see condition OSDsUp"})
+	other, _ := w.diskOf(0)
+	if answer := w.answerAbout("node/" + other); strings.Contains(answer, "see condition") {
+		t.Errorf("a sound disk is blamed:\n%s", answer)
+	}
+
 	t.Log("the disk is also named before the operator has reported it")
 	w.editStatus(func(s *cephv1.ClusterStatus) {
 		s.Problems = slices.DeleteFunc(s.Problems, func(p cephv1.Problem) bool { return p.Reason == "OSDPurged" })

@@ -197,7 +197,7 @@ func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding)
 
 		// A filter also matches the system disk and its partitions, which nobody expects to become OSDs.
 		expected := disk.Named || disk.Type != device.Partition
-		reported := q.reported(namespace, withReasons("OSDPurged"), about(n.purged[disk.Path]))
+		reported := q.reported(namespace, ofType(names.ConditionOSDsUp), withReasons("OSDPurged"), about(n.purged[disk.Path]))
 		switch {
 		case len(reported) > 0: // the operator names the same disk, and one fault is one cause
 			f = reported[0]
