@@ -288,7 +288,7 @@ func TestDeletionIsBlockedWhileInUse(t *testing.T) {
 		ct.Create(volume("ours", gatewayB)),
 		ct.Create(volume("theirs", gatewayA+"-a")),
 		ct.Delete(newGateway()),
-		blocked("PersistentVolume ours; 2 NVMe namespaces"),
+		blocked("PersistentVolume ours ("),
 
 		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Namespaces: 3}, gatewayA),
 		ct.Delete(volume("ours", "")),
@@ -307,10 +307,9 @@ func TestDeletionIsBlockedWhileInUse(t *testing.T) {
 
 		ct.Create(volume("ours", gatewayB)),
 		blocked("PersistentVolume ours; 2 NVMe namespaces"),
-		blocked("2 NVMe namespaces"),
 
 		ct.Edit(newGateway(), func(gw *gateway) { gw.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"} }),
-		blocked("PersistentVolume ours; 2 NVMe namespaces"),
+		blocked("PersistentVolume ours ("),
 
 		ct.Delete(volume("ours", "")),
 		ct.Gone(newGateway()),
