@@ -328,6 +328,9 @@ sections:
     - name: "The [advice of `why`](operations/troubleshooting.md) ends common faults"
       tests: TestAdviceWorks TestVolumeAdviceWorks
       limits: With the stand-in for ceph-csi. No clock skew, failing hardware or slow network. Most [known messages](reference/failures.md) were tested only as text
+    - name: A simulated user follows the commands that `status` prints
+      tests: test/remedies/TestEveryRemedyWorks
+      limits: Only for the common faults. The suite lists the reasons whose commands it does not follow
     - name: "[`verify`](operations/verify.md) for block, file and bucket classes"
       tests: TestVerify TestCephCSI
       limits: Never for NVMe-oF classes
