@@ -86,9 +86,10 @@ type Filesystem struct {
 
 // Map is the whole FS map.
 type Map struct {
-	Epoch       int          `json:"epoch"`
-	Standbys    []MDS        `json:"standbys"`
-	Filesystems []Filesystem `json:"filesystems"`
+	Epoch        int          `json:"epoch"`
+	DefaultFSCID int          `json:"default_fscid"`
+	Standbys     []MDS        `json:"standbys"`
+	Filesystems  []Filesystem `json:"filesystems"`
 }
 
 // Dump reads the whole FS map.
