@@ -64,7 +64,7 @@ func TestUnusableDisks(t *testing.T) {
 				t.Errorf("%s, %s: %+v, want a refusal with %q", name, how, got, c.want)
 			}
 			remedy := got.Wipes[5].Advice("n1", "use another").String()
-			if advised := strings.Contains(remedy, "`wipefs --all /dev/disk/by-id/ata-X_NEW`"); advised != c.wipe || strings.Contains(question, "wipefs") {
+			if advised := strings.HasSuffix(remedy, ": wipefs --all /dev/disk/by-id/ata-X_NEW"); advised != c.wipe || strings.Contains(question, "wipefs") {
 				t.Errorf("%s, %s: the question is %q and the remedy %q, want the wipe command in the remedy: %t", name, how, question, remedy, c.wipe)
 			}
 		}

@@ -107,8 +107,9 @@ func radosgwAdminCommands(n ast.Node) []string {
 		verb = Literal(field.Value)
 	}
 
-	// The plugin's pages have a method Command too, which shows a command line to the user.
-	if !strings.Contains(verb, " ") || strings.HasPrefix(verb, "kubectl ") {
+	// Remedies and the plugin's pages have a method Command too, which shows the user a command line of another program.
+	program, _, hasWords := strings.Cut(verb, " ")
+	if !hasWords || slices.Contains([]string{"kubectl", "dmsetup", "mount", "wipefs"}, program) {
 		return nil
 	}
 	return []string{"radosgw-admin " + verb}
