@@ -17,7 +17,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -43,13 +42,12 @@ func (p *process) reportUnserved(watched scope, desired func() *scope) manager.R
 
 			for i := range list.Items {
 				cl := &list.Items[i]
-				problem := whyUnserved(p.operator.Namespace, cl.Namespace, *desired())
-				message := problem.String()
+				message := whyUnserved(p.operator.Namespace, cl.Namespace, *desired()).String()
 				if slices.Contains(watched.namespaces, cl.Namespace) || !unclaimed(cl) || reported[cl.UID] == message {
 					continue
 				}
 				// If the write is forbidden, the log is the only place for the message.
-				err := setUnserved(ctx, p.live, cl, problem)
+				err := setUnserved(ctx, p.live, cl, message)
 				if err == nil || apierrors.IsForbidden(err) {
 					reported[cl.UID] = message
 					p.log.Info(message, "cephcluster", cl.Namespace+"/"+cl.Name)
@@ -71,7 +69,7 @@ func unclaimed(cl *cephv1.CephCluster) bool {
 
 // whyUnserved returns the problem of a CephCluster in namespace, which the operator in namespace own does not watch.
 func whyUnserved(own, namespace string, wanted scope) cephv1.Problem {
-	problem := cephv1.Problem{Type: names.ConditionReady, Reason: reasonNotServed, Severity: cephv1.Blocked, Message: "the operator in namespace " + own}
+	problem := cephv1.Problem{Message: "the operator in namespace " + own}
 	switch {
 	case len(wanted.namespaces) == 0 || slices.Contains(wanted.namespaces, namespace):
 		problem.Message += " has no permissions in namespace " + namespace
@@ -86,17 +84,16 @@ func whyUnserved(own, namespace string, wanted scope) cephv1.Problem {
 	return problem
 }
 
-// setUnserved writes a problem into a CephCluster's status and Ready condition. It fails if the cluster has changed since it was read.
-func setUnserved(ctx context.Context, live client.Client, cl *cephv1.CephCluster, problem cephv1.Problem) error {
-	message := problem.String()
+// setUnserved writes message into a CephCluster's status and Ready condition. It fails if the cluster has changed since it was read.
+// It leaves out status.problems, because the admission policy lets the operator write nothing else outside its namespaces.
+func setUnserved(ctx context.Context, live client.Client, cl *cephv1.CephCluster, message string) error {
 	if cl.Status.Message == message {
 		return nil
 	}
 
-	problem.Since = metav1.Now()
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"resourceVersion": cl.ResourceVersion},
-		"status": map[string]any{"message": message, "problems": []cephv1.Problem{problem}, "conditions": []cephv1.Condition{{
+		"status": map[string]any{"message": message, "conditions": []cephv1.Condition{{
 			Type: cephv1.ConditionReady, Status: corev1.ConditionFalse, Reason: reasonNotServed, Message: message,
 			LastHeartbeatTime: metav1.Now(), LastTransitionTime: metav1.Now(),
 		}}},
