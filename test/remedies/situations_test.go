@@ -311,7 +311,7 @@ func (w *world) addFilesystem() {
 	fs := &cephv1.CephFilesystem{Namespace: w.Namespace, Name: "fs"}
 	fs.Spec.MetadataPool.Replicated.Size = 3
 	fs.Spec.MetadataServer.ActiveCount = 1
-	fs.Spec.DataPools = []cephv1.NamedPoolSpec{{PoolSpec: cephv1.PoolSpec{Replicated: cephv1.ReplicatedSpec{Size: 3}}}}
+	fs.Spec.DataPools = []cephv1.NamedPoolSpec{{Replicated: cephv1.ReplicatedSpec{Size: 3}}}
 	w.must(w.Client.Create(w.T.Context(), fs), w.wait(2*time.Minute))
 }
 

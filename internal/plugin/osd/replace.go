@@ -130,10 +130,10 @@ func (opt ReplaceOptions) confirm(p *plugin.Plugin, ids, down []int) error {
 // effect says what a replacement does to the OSDs. The order of the cases matters: the gravest effect comes first.
 func (opt ReplaceOptions) effect(ids, down []int) string {
 	osds := osdNames(ids)
-	switch {
-	case opt.Consent == spec.AcceptLoss:
+	switch opt.Consent {
+	case spec.AcceptLoss:
 		return "If the device is dead, " + osds + " will be destroyed, and data with no copy on another OSD is lost"
-	case opt.Consent == spec.OneCopyFewer:
+	case spec.OneCopyFewer:
 		return osds + " will be destroyed and rebuilt, if need be with one copy fewer of the data meanwhile"
 	}
 

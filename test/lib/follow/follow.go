@@ -117,13 +117,13 @@ func (u *User) Follow(ctx context.Context) (followed []Advice, _ error) {
 	}
 }
 
-// patience holds the pauses after which the user looks at the status. Together they outlast the operator's timeouts.
-var patience = []time.Duration{time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour}
+// pauses are those after which the user looks at the status. Together they outlast the operator's timeouts.
+var pauses = []time.Duration{time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour}
 
 // awaitNewAdvice waits until status prints advice that has not been followed. It returns nil, nil once the cluster is healthy.
 func (u *User) awaitNewAdvice(ctx context.Context, followed []Advice) (*Advice, error) {
 	var stuck error
-	for _, pause := range patience {
+	for _, pause := range pauses {
 		if err := u.Wait(pause); err != nil {
 			return nil, err
 		}
