@@ -4,11 +4,13 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,8 +34,8 @@ type commonFault struct {
 	cause   func(t *testing.T)
 	// subject is the argument of why. named is a pattern for a line "Cause:" of its answer, and advice for that cause's line "Do:".
 	subject, named, advice string
-	// repair does what the advice says in words. The command that ends the advice is run afterwards, unless the
-	// advice makes it depend on a condition that does not hold.
+	// repair does what the advice says in words. The commands of the advice are run afterwards, unless the
+	// advice makes them depend on a condition that does not hold.
 	repair      func(t *testing.T, advice string)
 	skipCommand bool
 	// ended, if set, proves from the user's side that the fault is over. Ceph must be healthy in any case.
@@ -109,12 +111,13 @@ func (a *adviceLab) follow(t *testing.T, fault commonFault) {
 	advice := a.awaitAdvice(t, fault)
 	measured(t, "advice/"+strings.ReplaceAll(fault.name, " ", "-")+"/until-named", time.Since(begun))
 	a.saveHealth(t, fault.name)
+	commands := a.advisedCommands(t, fault)
 
 	if fault.repair != nil {
 		fault.repair(t, advice)
 	}
-	if command := regexp.MustCompile(`(?:^|: )(kubectl .*)$`).FindStringSubmatch(advice); command != nil && !fault.skipCommand {
-		t.Logf("$ %s\n%s", command[1], a.shell.run(t, command[1]))
+	for _, command := range commands {
+		t.Logf("$ %s\n%s", command, a.shell.run(t, command))
 	}
 
 	if fault.ended != nil {
@@ -145,6 +148,34 @@ func (a *adviceLab) awaitAdvice(t *testing.T, fault commonFault) (advice string)
 
 	expression := regexp.MustCompile(pattern)
 	return expression.FindStringSubmatch(answer)[expression.SubexpIndex("advice")]
+}
+
+// advisedCommands returns the commands of kubectl in the remedy for a fault, unless the row skips them.
+func (a *adviceLab) advisedCommands(t *testing.T, fault commonFault) (commands []string) {
+	if fault.skipCommand {
+		return nil
+	}
+
+	type cause struct {
+		Subject, Message string
+		Steps            []struct{ Command string }
+	}
+	var answer struct{ RootCauses, OtherWarnings []cause }
+	output, err := a.shell.command(t.Context(), "kubectl castellan why -o json "+fault.subject).Output()
+	noError(t, errors.Join(err, json.Unmarshal(output, &answer)))
+
+	named := regexp.MustCompile("^" + fault.named)
+	for _, cause := range slices.Concat(answer.RootCauses, answer.OtherWarnings) {
+		if !named.MatchString(cause.Subject + ": " + cause.Message) {
+			continue
+		}
+		for _, step := range cause.Steps {
+			if strings.HasPrefix(step.Command, "kubectl ") && !slices.Contains(commands, step.Command) {
+				commands = append(commands, step.Command)
+			}
+		}
+	}
+	return commands
 }
 
 // saveHealth keeps Ceph's health details if envHealthDir asks for them. Without a quorum there are none.
