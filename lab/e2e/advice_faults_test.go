@@ -269,9 +269,9 @@ func (a *adviceLab) daemonFaults() []commonFault {
 	}, {
 		name:    "two OSDs are stopped",
 		cause:   a.kubectl("scale deployment rook-ceph-osd-0 rook-ceph-osd-1 --replicas=0"),
-		subject: "sc/rook-ceph-block", named: "Deployment rook-ceph/rook-ceph-osd-0: scaled to 0", advice: "--replicas=1",
+		subject: "sc/rook-ceph-block", named: ".*osd.0 is scaled to 0", advice: "--replicas=1",
 		ended: func(t *testing.T) {
-			a.obey(t, a.why(t, "cluster", "Cause: Deployment rook-ceph/rook-ceph-osd-1: scaled to 0"))
+			a.obey(t, a.why(t, "cluster", "Cause: .*osd.1 is scaled to 0"))
 		},
 	}, {
 		name:    "the filesystem was taken down",

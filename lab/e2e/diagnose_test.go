@@ -128,7 +128,7 @@ func TestDiagnose(t *testing.T) {
 		d.lab.MustKubectl(t, "-n", ceph.Namespace, "scale", "deployment", "rook-ceph-osd-0", "--replicas=0")
 		d.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", "osd=1")
 		d.createExample(t, "default", "pvc-rbd.yaml", "rbd-pvc", "data")
-		answer := d.why(t, "pvc/data", "(?s)Cause: [^\n]*osd-0: scaled to 0[^\n]*serve no I/O.*Cause: Node "+node+": cordoned")
+		answer := d.why(t, "pvc/data", "(?s)Cause: [^\n]*osd.0 is scaled to 0[^\n]*serve no I/O.*Cause: Node "+node+": cordoned")
 		d.why(t, "cluster", "Cause: Node "+node)
 		d.why(t, "node/"+node, "cordoned")
 		fmt.Print(d.expect(t, "", "health", 2, "Cause: Node "+node))
