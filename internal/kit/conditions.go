@@ -112,10 +112,10 @@ func outcomeConditions(result runResult) (ready, progressing Condition) {
 
 // setConditions merges this reconcile's conditions into status and reports whether any changed
 // status or reason. dropUnknownFields later drops fields that the kind lacks.
-func (p *run) setConditions(status map[string]any, result runResult) (transitioned bool) {
+func (p *run) setConditions(status map[string]any, conditions []Condition) (transitioned bool) {
 	list, _ := status["conditions"].([]any)
 	now := p.now.UTC().Format(time.RFC3339)
-	for _, condition := range p.conditions(result, list) {
+	for _, condition := range conditions {
 		i, old := findCondition(list, condition.Type)
 		if condition.Status == "" {
 			// The condition is to be removed.

@@ -102,9 +102,9 @@ type storedProblems struct {
 
 // setProblems replaces the problems of each condition and component that this reconcile reports. The other types belong to
 // other controllers, or could not be evaluated.
-func (p *run) setProblems(status map[string]any, result runResult) error {
+func (p *run) setProblems(status map[string]any, conditions []Condition, result runResult) error {
 	reported := map[string][]cephv1.Problem{}
-	for _, condition := range p.conditions(result, nil) {
+	for _, condition := range conditions {
 		reported[condition.Type] = condition.Problems
 	}
 	if component := p.opt.Report.Component; component != "" && result.outcome != again {

@@ -22,7 +22,7 @@ import (
 func store(t *testing.T, status map[string]any, component string, second int64, result runResult) []cephv1.Problem {
 	t.Helper()
 	p := &run{Reconciler: &Reconciler{opt: Options{Report: ComponentReport(component)}}, obj: &cephv1.CephCluster{}, now: time.Unix(second, 0)}
-	if err := p.setProblems(status, result); err != nil {
+	if _, err := p.setOutcome(status, result); err != nil {
 		t.Fatal(err)
 	}
 

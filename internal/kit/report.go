@@ -265,9 +265,12 @@ func (p *run) phase(result runResult) string {
 // setOutcome merges the conditions, the component and the problems of this reconcile into status. It reports whether a
 // condition or the component changed its state or reason.
 func (p *run) setOutcome(status map[string]any, result runResult) (transitioned bool, err error) {
-	conditionTransitioned := p.setConditions(status, result)
+	old, _ := status["conditions"].([]any)
+	conditions := p.conditions(result, old)
+
+	conditionTransitioned := p.setConditions(status, conditions)
 	componentTransitioned := p.setComponent(status, result)
-	return conditionTransitioned || componentTransitioned, p.setProblems(status, result)
+	return conditionTransitioned || componentTransitioned, p.setProblems(status, conditions, result)
 }
 
 // dropUnknownFields round-trips status through its Go type to drop unknown fields. This supports kinds

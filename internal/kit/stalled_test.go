@@ -5,6 +5,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
 // The steps are reconciles ten minutes apart. Progressing gets the reason Stalled once the wait's message has been the
@@ -21,7 +23,9 @@ func TestStalledWait(t *testing.T) {
 		{message: "3 of 3", wantReason: "Moving"},
 	} {
 		p.now = p.now.Add(10 * time.Minute)
-		p.setConditions(status, runResult{outcome: waiting, wait: Wait{Reason: "Moving", Message: step.message}})
+		if _, err := p.setOutcome(status, waitingFor(cephv1.Problem{Reason: "Moving", Message: step.message})); err != nil {
+			t.Fatal(err)
+		}
 		if _, c := findCondition(status["conditions"].([]any), "Progressing"); c["reason"] != step.wantReason {
 			t.Errorf("step %d: Progressing = %v, want the reason %s", i, c, step.wantReason)
 		}
