@@ -50,7 +50,7 @@ func failingDisk(cl *cephv1.CephCluster, disk cephv1.FailingDisk) *Finding {
 }
 
 func beingReplaced(cl *cephv1.CephCluster, d cephv1.FailingDisk) bool {
-	return slices.ContainsFunc(plugin.ReplacementsOf(cl), func(r cephv1.OSDReplacement) bool { return slices.Contains(d.OSDs, r.ID) })
+	return slices.ContainsFunc(d.OSDs, func(id int) bool { return hasReplacement(cl, ceph.OSDName(id)) })
 }
 
 // withDisks adds what is known about an OSD's disks to the finding about its state.
