@@ -56,6 +56,10 @@ func (r *Resolver) resolveNode(node *corev1.Node) resolvedNode {
 	// pod.
 	compiled, err := choice.Compile(request)
 	if err != nil {
+		// A pattern that all nodes inherit is one mistake, and is not in their entries.
+		if entry.DeviceFilter+entry.DevicePathFilter == "" {
+			field = storageField
+		}
 		problems = append(problems, Problem{Field: field, Message: err.Error()})
 	}
 

@@ -226,3 +226,16 @@ func TestAnEntryNamesOneNode(t *testing.T) {
 		t.Errorf("the label must win over the name (-want +got):\n%s", diff)
 	}
 }
+
+func TestInheritedPatternIsBlamedOnTheCluster(t *testing.T) {
+	spec := cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{DeviceFilter: "sd[", Nodes: []cephv1.Node{{Name: "n1"}, {Name: "n2"}}}}
+
+	var fields []string
+	for _, problem := range Resolve(&spec, []corev1.Node{node("n1"), node("n2")}, corev1.LabelHostname).Problems {
+		fields = append(fields, problem.Field)
+	}
+
+	if diff := cmp.Diff([]string{"spec.storage", "spec.storage"}, fields); diff != "" {
+		t.Errorf("the fields of the problems differ (-want +got):\n%s", diff)
+	}
+}

@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -145,7 +146,9 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		})
 	}
 	for _, problem := range observed.Resolved.Problems {
-		results.broken = append(results.broken, cephv1.Problem{Message: problem.String()})
+		results.broken = append(results.broken, cephv1.Problem{
+			Message: problem.String(), Remedy: advice.Do("correct this field of the CephCluster, or the node that it selects"),
+		})
 	}
 	if observed.WipeProblem != nil {
 		results.broken = append(results.broken, *observed.WipeProblem)
