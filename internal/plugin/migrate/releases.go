@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/version"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -71,11 +72,14 @@ func (in *Installation) checkRelease(r *Report) {
 }
 
 // checkAdoptable adds the reasons for which Castellan's operator would refuse to adopt the mons, as for a cluster that was
-// stopped long ago. It skips a reason that a blocking finding in f already gives.
+// stopped long ago. It leaves out the refusals of checkRelease and checkSupport, which judge the same versions.
 func (in *Installation) checkAdoptable(f *findings) {
 	for _, namespace := range slices.Sorted(maps.Keys(in.unadoptable)) {
 		why := in.unadoptable[namespace]
-		reported := slices.ContainsFunc(*f, func(have Finding) bool { return have.Blocking && strings.Contains(have.Message, why) })
+		oldCeph := slices.ContainsFunc(in.objectsOf[*cephv1.CephCluster](namespace), func(cl *cephv1.CephCluster) bool {
+			return former.CephRefusal(ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Version) != ""
+		})
+		reported := oldCeph || in.rookRelease().Refusal() != ""
 		if why != "" && !reported {
 			*f = append(*f, Finding{Object: "the mon Deployments in namespace " + namespace, Blocking: true, Message: why})
 		}

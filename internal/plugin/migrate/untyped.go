@@ -2,13 +2,20 @@ package migrate
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 
+	"k8s.io/apiextensions-apiserver/pkg/apis/apiextensions"
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	structuralschema "k8s.io/apiextensions-apiserver/pkg/apiserver/schema"
+	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/pruning"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -22,6 +29,8 @@ import (
 type untyped struct {
 	// crds are the live CRDs of Castellan's API groups, and resources their objects in all namespaces.
 	crds, resources []*unstructured.Unstructured
+	// schemas are those of Castellan's CRDs.
+	schemas map[schema.GroupKind]*structuralschema.Structural
 	// monitors are the ServiceMonitors that Rook has created for Ceph.
 	monitors []*unstructured.Unstructured
 	// helmReleases are those of Flux that have installed the charts. One that is missing is nil.
@@ -81,6 +90,11 @@ func lookupKind(ctx context.Context, c client.Reader, apiVersion, kind string, k
 }
 
 func (in *Installation) readUntyped(ctx context.Context, c client.Reader) (found untyped, err error) {
+	found.schemas, err = ownSchemas()
+	if err != nil {
+		return found, fmt.Errorf("reading Castellan's CRDs: %w", err)
+	}
+
 	// The kinds to list are Castellan's own, and any others that the cluster has in the same API groups.
 	var kinds []schema.GroupVersionKind
 	groups := sets.New[string]()
@@ -130,73 +144,52 @@ func (in *Installation) readUntyped(ctx context.Context, c client.Reader) (found
 	return found, err
 }
 
-// checkPruned names the live fields that the API server drops once it has Castellan's CRDs, and the resources of unknown kinds.
-func (in *Installation) checkPruned(f *findings) {
-	schemas := map[schema.GroupKind]object{}
+// ownSchemas returns the schemas of Castellan's kinds, in the form by which the API server prunes.
+var ownSchemas = sync.OnceValues(func() (map[schema.GroupKind]*structuralschema.Structural, error) {
+	schemas := map[schema.GroupKind]*structuralschema.Structural{}
+	var errs []error
 	for _, crd := range ownCRDs() {
 		kind, fields := storedKind(crd)
-		schemas[kind.GroupKind()] = fields
+		var v1 apiextensionsv1.JSONSchemaProps
+		var internal apiextensions.JSONSchemaProps
+		decodeErr := runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &v1)
+		convertErr := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(&v1, &internal, nil)
+		structural, err := structuralschema.NewStructural(&internal)
+		schemas[kind.GroupKind()] = structural
+		errs = append(errs, decodeErr, convertErr, err)
 	}
+	return schemas, errors.Join(errs...)
+})
 
+// checkPruned names the live fields that the API server drops once it has Castellan's CRDs, and the resources of unknown kinds.
+func (in *Installation) checkPruned(f *findings) {
 	for _, u := range in.untyped.resources {
-		known := schemas[u.GroupVersionKind().GroupKind()]
+		known := in.untyped.schemas[u.GroupVersionKind().GroupKind()]
 		if known == nil {
 			f.warn(u, "Castellan does not know this kind, so nothing will reconcile or finalize it")
 			continue
 		}
 
-		// These three fields are never pruned, so they are blanked.
-		content := merge(u.Object, object{"apiVersion": nil, "kind": nil, "metadata": nil})
-		if pruned := prunedFields("", content, known); len(pruned) > 0 {
+		content := u.DeepCopy().Object
+		dropEmpty(content)
+		if pruned := pruning.PruneWithOptions(content, known, true, structuralschema.UnknownFieldPathOptions{TrackUnknownFieldPaths: true}); len(pruned) > 0 {
 			f.warn(u, "Castellan's CRD lacks these fields, so they are lost: %s", strings.Join(pruned, ", "))
 		}
 	}
 }
 
-// prunedFields returns the paths of the fields in value that the OpenAPI schema known does not keep. path is that of value
-// itself. Fields with empty values are left out, because nothing is lost with them.
-func prunedFields(path string, value any, known object) (pruned []string) {
+// dropEmpty deletes the fields of value that hold nothing, and reports whether nothing is left. Rook writes such fields for what
+// a user has not set.
+func dropEmpty(value any) (empty bool) {
 	switch value := value.(type) {
 	case []any:
-		items := valueAt[object](known, "items")
-		if items == nil {
-			return nil // the schema keeps a value of any type
+		for _, entry := range value {
+			dropEmpty(entry)
 		}
-		for i, entry := range value {
-			pruned = append(pruned, prunedFields(fmt.Sprintf("%s[%d]", path, i), entry, items)...)
-		}
-	case object:
-		keepsUnknown := valueAt[bool](known, "x-kubernetes-preserve-unknown-fields") || valueAt[bool](known, "additionalProperties")
-		for _, key := range sets.List(sets.KeySet(value)) {
-			at := strings.TrimPrefix(path+"."+key, ".")
-			field := valueAt[object](known, "properties", key)
-			if field == nil {
-				field = valueAt[object](known, "additionalProperties")
-			}
-
-			switch {
-			case field != nil:
-				pruned = append(pruned, prunedFields(at, value[key], field)...)
-			case !keepsUnknown && !isEmpty(value[key]):
-				pruned = append(pruned, at)
-			}
-		}
-	}
-	return pruned
-}
-
-// isEmpty reports whether a value holds nothing. Rook writes such values for the fields that a user has not set.
-func isEmpty(value any) bool {
-	switch value := value.(type) {
-	case []any:
 		return len(value) == 0
 	case object:
-		for _, field := range value {
-			if !isEmpty(field) {
-				return false
-			}
-		}
-		return true
+		maps.DeleteFunc(value, func(_ string, field any) bool { return dropEmpty(field) })
+		return len(value) == 0
 	}
 	return value == nil || value == ""
 }
