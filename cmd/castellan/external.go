@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	provider "github.com/castellan-storage/castellan/internal/operator/export"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // externalCmd returns "external export". Flags have the names of Rook's script where they mean the same.
@@ -28,7 +29,7 @@ func externalCmd() *cobra.Command {
 		Example: "  castellan external export --k8s-cluster-name east --namespace rook-ceph-external --rbd-data-pool-name kubernetes > import.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if certificatePath != "" {
-				pem, err := os.ReadFile(certificatePath) //nolint:gosec // the user names the file
+				pem, err := usertext.ReadFile(certificatePath)
 				if err != nil {
 					return fmt.Errorf("--rgw-tls-cert-path: %w", err)
 				}

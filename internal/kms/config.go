@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // Config is everything needed to connect to a service. The zero value means Kubernetes Secrets.
@@ -81,7 +83,7 @@ func Resolve(details map[string]string, tokenSecret string, secret func(name str
 		if config.Details["VAULT_AUTH_METHOD"] == "kubernetes" && tokenSecret == "" {
 			checker.require("VAULT_AUTH_KUBERNETES_ROLE")
 		} else {
-			config.Token = strings.TrimSpace(string(fromTokenSecret("token")))
+			config.Token = usertext.Trimmed(fromTokenSecret("token"))
 		}
 		config.CA = checker.readOptionalSecret("VAULT_CACERT", "cert")
 		config.Cert = checker.readOptionalSecret("VAULT_CLIENT_CERT", "cert")
@@ -103,7 +105,7 @@ func Resolve(details map[string]string, tokenSecret string, secret func(name str
 		checker.require("IBM_KP_SERVICE_INSTANCE_ID")
 		checker.url("IBM_KP_BASE_URL")
 		checker.url("IBM_KP_TOKEN_URL")
-		config.Token = strings.TrimSpace(string(fromTokenSecret("IBM_KP_SERVICE_API_KEY")))
+		config.Token = usertext.Trimmed(fromTokenSecret("IBM_KP_SERVICE_API_KEY"))
 	}
 	return config, checker.err
 }
@@ -183,8 +185,8 @@ func (r *resolver) readSecret(field, name, key string) []byte {
 	data, err := r.secret(name)
 	if err != nil {
 		r.fail(field, err.Error())
-	} else if strings.TrimSpace(string(data[key])) == "" {
+	} else if usertext.Trimmed(data[key]) == "" {
 		r.fail(field, fmt.Sprintf("Secret %q does not exist or has no key %q", name, key))
 	}
-	return data[key]
+	return usertext.Decode(data[key])
 }

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"strings"
 	"testing"
+
+	"github.com/castellan-storage/castellan/internal/testing/saved"
 )
 
 // Each case gives connectionDetails as KEY=value pairs, in which a later pair wins, and the tokenSecretName. Every
@@ -66,6 +68,18 @@ func TestResolve(t *testing.T) {
 		}
 		if strings.Contains(fmt.Sprintf("%+v", got), "canary") || strings.HasSuffix(got.Token, "\n") {
 			t.Errorf("%+v: prints as %+v, token %q; want no credential printed, and the token trimmed", c, got, got.Token)
+		}
+	}
+}
+
+func TestSavedCredentialsAreDecoded(t *testing.T) {
+	details := map[string]string{"KMS_PROVIDER": "vault", "VAULT_ADDR": "https://vault", "VAULT_CACERT": "s"}
+	for form, content := range saved.Forms("text\n") {
+		got, err := Resolve(details, "s", func(string) (map[string][]byte, error) {
+			return map[string][]byte{"token": content, "cert": content}, nil
+		})
+		if err != nil || got.Token != "text" || strings.TrimSpace(string(got.CA)) != "text" {
+			t.Errorf("%s: got the token %q, the CA %q and the error %v, want %q twice", form, got.Token, got.CA, err, "text")
 		}
 	}
 }

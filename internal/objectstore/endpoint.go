@@ -1,7 +1,6 @@
 package objectstore
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -16,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // ParseEndpoint parses host:port. Port 443 means HTTPS.
@@ -100,7 +100,7 @@ func (o *Opener) readAdminCredentials(ctx context.Context, namespace, endpoint s
 		return credentials, err
 	}
 
-	field := func(name string) ceph.Secret { return ceph.NewSecret(string(bytes.TrimSpace(secret.Data[name]))) }
+	field := func(name string) ceph.Secret { return ceph.NewSecret(usertext.Trimmed(secret.Data[name])) }
 	credentials.AccessKey = field("accessKey")
 	credentials.SecretKey = field("secretKey")
 	if credentials.AccessKey.IsZero() || credentials.SecretKey.IsZero() {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // MirrorModule is the mgr module behind Mirror.
@@ -67,7 +68,7 @@ type Token struct {
 // ParseToken decodes a bootstrap token, which is base64-encoded JSON. The error never quotes it.
 func ParseToken(text []byte) (token Token, err error) {
 	invalid := errors.New("not a CephFS bootstrap token")
-	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text)))
+	raw, err := base64.StdEncoding.DecodeString(usertext.Trimmed(text))
 	if err != nil {
 		return Token{}, invalid
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // Change is one run of rbd as a value, like ceph.Change.
@@ -90,7 +91,7 @@ func (t Token) User() string { return "client." + t.ClientID }
 
 // ParseToken parses base64-encoded JSON. Errors never include its content.
 func ParseToken(text []byte) (token Token, err error) {
-	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text)))
+	raw, err := base64.StdEncoding.DecodeString(usertext.Trimmed(text))
 	if err != nil {
 		return Token{}, errors.New("the token is not base64")
 	}

@@ -1,7 +1,6 @@
 package rgw
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // Entries of a realm's Secret. The first two are Rook's.
@@ -30,7 +30,7 @@ type RealmKeys struct {
 
 // ParseRealmKeys reads the data of a realm's Secret.
 func ParseRealmKeys(data map[string][]byte) RealmKeys {
-	part := func(name string) ceph.Secret { return ceph.NewSecret(string(bytes.TrimSpace(data[name]))) }
+	part := func(name string) ceph.Secret { return ceph.NewSecret(usertext.Trimmed(data[name])) }
 	keys := RealmKeys{Key: Key{Access: part(AccessKeyName), Secret: part(SecretKeyName)}}
 	if previous := part(PreviousKeyName); !previous.Equal(keys.Key.Access) {
 		keys.Previous = previous

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // certificateSourceKey is the config key that names the Secret from which the dashboard's certificate came.
@@ -83,17 +84,23 @@ func (c *Controller) observeCertificate(
 	}
 
 	// An expired certificate does not replace the stored one. Its own condition reports it.
-	supplied.dates = certificate.Source{Field: "spec.dashboard.sslCertificateRef", Secret: key, PEM: secret.Data[corev1.TLSCertKey]}
+	chain, privateKey := pemOf(secret)
+	supplied.dates = certificate.Source{Field: "spec.dashboard.sslCertificateRef", Secret: key, PEM: chain}
 	if supplied.dates.Expired(kit.Now(ctx)) {
 		return supplied, nil
 	}
-	supplied.desired = keyPair{ceph.NewSecret(string(secret.Data[corev1.TLSCertKey])), ceph.NewSecret(string(secret.Data[corev1.TLSPrivateKeyKey]))}
+	supplied.desired = keyPair{ceph.NewSecret(string(chain)), ceph.NewSecret(string(privateKey))}
 
 	if supplied.stored.chain, err = readKey(ctx, keys, cephmgr.DashboardCertificateKey); err != nil {
 		return supplied, err
 	}
 	supplied.stored.key, err = readKey(ctx, keys, cephmgr.DashboardPrivateKeyKey)
 	return supplied, err
+}
+
+// pemOf returns the text of a TLS Secret.
+func pemOf(secret *corev1.Secret) (chain, key []byte) {
+	return usertext.Decode(secret.Data[corev1.TLSCertKey]), usertext.Decode(secret.Data[corev1.TLSPrivateKeyKey])
 }
 
 // readKey returns the value of a config key, which is empty if the key does not exist.
@@ -111,8 +118,7 @@ func whyUnusable(secret *corev1.Secret, version release.Version) *cephv1.Problem
 		return new(moduleProblem("does not exist", "create it, or correct the field"))
 	}
 
-	chain := secret.Data[corev1.TLSCertKey]
-	key := secret.Data[corev1.TLSPrivateKeyKey]
+	chain, key := pemOf(secret)
 	pair, err := tls.X509KeyPair(chain, key)
 	switch {
 	case err != nil:

@@ -31,6 +31,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/saved"
 )
 
 func newTLSSecret(t *testing.T) *corev1.Secret {
@@ -220,6 +221,17 @@ func TestKeyThatTheDashboardCannotLoadIsRefused(t *testing.T) {
 		}
 		if got := whyUnusable(secret, release.V(21, 2, 0)); got != nil {
 			t.Errorf("%s on Ceph 21: %q, want no refusal", name, got)
+		}
+	}
+}
+
+func TestSavedCertificateIsUsable(t *testing.T) {
+	secret := newTLSSecret(t)
+	keys := saved.Forms(string(secret.Data[corev1.TLSPrivateKeyKey]))
+	for form, chain := range saved.Forms(string(secret.Data[corev1.TLSCertKey])) {
+		secret.Data = map[string][]byte{corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: keys[form]}
+		if why := whyUnusable(secret, release.V(20, 2, 4)); why != nil {
+			t.Errorf("%s: the Secret %s, want it to be usable", form, why.Message)
 		}
 	}
 }

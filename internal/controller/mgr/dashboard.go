@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // PasswordSecret holds the dashboard admin password.
@@ -247,7 +248,7 @@ func readPassword(ctx context.Context, from client.Reader, namespace string) (pa
 		return ceph.Secret{}, false, fmt.Errorf("reading the dashboard's password: %w", err)
 	}
 
-	text := strings.TrimRight(string(secret.Data["password"]), "\r\n")
+	text := strings.TrimRight(string(usertext.Decode(secret.Data["password"])), "\r\n")
 	if strings.TrimSpace(text) != "" {
 		password = ceph.NewSecret(text)
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -22,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/rbd"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/usertext"
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
 
@@ -259,7 +259,7 @@ func (o observer) observePeerSecret(ctx context.Context, observed *state) error 
 		return nil
 	}
 
-	observed.Direction = cmp.Or(strings.TrimSpace(string(secret.Data["direction"])), images.BothWays)
+	observed.Direction = cmp.Or(usertext.Trimmed(secret.Data["direction"]), images.BothWays)
 	token, err := rbd.ParseToken(secret.Data["token"])
 	switch {
 	case err != nil:

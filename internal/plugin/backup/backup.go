@@ -2,6 +2,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,10 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	agecrypt "filippo.io/age"
-
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // Open reads a backup with the private key in keyFile, the value of --identity.
@@ -21,14 +21,13 @@ func Open(file, keyFile string) (*backup.Archive, error) {
 		return nil, errors.New("name the file with the backup's private key: --identity KEYFILE")
 	}
 
-	keys, err := os.Open(keyFile) //nolint:gosec // the user names the file
+	keys, err := usertext.ReadFile(keyFile)
 	if err != nil {
 		// The path is not repeated, in case the key itself was given.
-		return nil, fmt.Errorf("--identity must name the file with the private key: %w", errors.Unwrap(err))
+		return nil, fmt.Errorf("--identity must name the file with the private key: %w", cmp.Or(errors.Unwrap(err), err))
 	}
-	defer func() { _ = keys.Close() }()
 
-	identities, err := agecrypt.ParseIdentities(keys)
+	identities, err := backup.ParseIdentities(string(keys))
 	if err != nil {
 		return nil, fmt.Errorf("%s is not a private key from age-keygen", keyFile) // the cause may quote it
 	}

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +23,11 @@ func withValues(c *connection, check *cobra.Command) *cobra.Command {
 		values, err := migrate.ReadValues(*files)
 		if err != nil {
 			return err
+		}
+
+		if len(values.Skipped) > 0 {
+			skipped := "Skipped, as not for Rook's charts: " + strings.Join(values.Skipped, ", ")
+			_ = display.WriteLines(display.Open(cmd.ErrOrStderr()), skipped) // the report matters more than this note
 		}
 
 		var installation *migrate.Installation

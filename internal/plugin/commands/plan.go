@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -45,9 +44,10 @@ func readManifests(file string, stdin io.Reader) ([]*unstructured.Unstructured, 
 	if file == "-" {
 		return plan.Read(stdin)
 	}
-	text, err := os.ReadFile(file) //nolint:gosec // the user names the file
+	saved, err := os.Open(file) //nolint:gosec // the user names the file
 	if err != nil {
 		return nil, err
 	}
-	return plan.Read(strings.NewReader(string(text)))
+	defer func() { _ = saved.Close() }()
+	return plan.Read(saved)
 }

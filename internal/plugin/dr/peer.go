@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/blocknames"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // site is one of two clusters that are being paired.
@@ -106,7 +106,7 @@ func (s site) chooseSecret(ctx context.Context, other site, name string) error {
 		}
 
 		var token struct{ FSID string }
-		raw, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(string(secret.Data["token"]))) // a malformed token is replaced
+		raw, _ := base64.StdEncoding.DecodeString(usertext.Trimmed(secret.Data["token"])) // a malformed token is replaced
 		if json.Unmarshal(raw, &token) == nil && token.FSID != other.fsid {
 			return fmt.Errorf("its Secret %s is for another cluster; if that one is lost, promote the copies here to keep them, "+
 				"then remove the Secret from spec.mirroring.peers.secretNames, which deletes no image", listed)

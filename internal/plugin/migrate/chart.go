@@ -20,6 +20,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/castellan-storage/castellan/deploy"
+
+	"github.com/castellan-storage/castellan/internal/plugin/manifest"
 )
 
 // This file renders Castellan's embedded Helm charts with Go's templates and stand-ins for Helm's objects and functions,
@@ -146,14 +148,12 @@ func (e evaluation) render(c chart) (objects []*unstructured.Unstructured, err e
 			return nil, err
 		}
 
-		for document := range strings.SplitSeq(strings.ReplaceAll(b.String(), "<no value>", ""), "\n---") {
-			u := &unstructured.Unstructured{}
-			if err := yaml.Unmarshal([]byte(document), &u.Object); err != nil {
-				return nil, fmt.Errorf("decoding the output of %s: %w", file, err)
-			}
-			if u.GetKind() != "" {
-				objects = append(objects, u)
-			}
+		documents, err := manifest.Split([]byte(strings.ReplaceAll(b.String(), "<no value>", "")))
+		if err != nil {
+			return nil, fmt.Errorf("decoding the output of %s: %w", file, err)
+		}
+		for _, document := range documents {
+			objects = append(objects, &unstructured.Unstructured{Object: decode[object](string(document))})
 		}
 	}
 	return objects, nil

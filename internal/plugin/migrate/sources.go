@@ -1,16 +1,19 @@
 package migrate
 
 import (
-	"bytes"
-	"errors"
+	"cmp"
+	"encoding/json"
 	"fmt"
-	"io"
-	"os"
+	"path"
 	"regexp"
+	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"sigs.k8s.io/yaml"
+
+	"github.com/castellan-storage/castellan/internal/plugin/manifest"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // valuesSource is a plain values file, a HelmRelease, or one source of an Application.
@@ -20,6 +23,9 @@ type valuesSource struct {
 	chart   chart
 	version string
 	values  object
+	// plain is true for a values file, which is not a release. hint holds the names that a release goes by.
+	plain bool
+	hint  string
 	// indirect names the inputs of the release that the file only refers to, such as valuesFrom. They are missing from values.
 	indirect []string
 }
@@ -27,49 +33,73 @@ type valuesSource struct {
 // fluxVariable matches what Flux substitutes, and not the ${pvc.name} of StorageClass parameters.
 var fluxVariable = regexp.MustCompile(`\$\{\w+([:=][^}]*)?\}`)
 
-// readSources returns the sources in a YAML file. It skips Kubernetes objects other than HelmReleases and Applications.
-func readSources(file string) (sources []valuesSource, err error) {
-	data, err := os.ReadFile(file) //nolint:gosec // named by the user
+// readSources returns the sources in a file, and the names of its other Kubernetes objects.
+func readSources(file string) (sources []valuesSource, others []string, _ error) {
+	text, err := usertext.ReadFile(file)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	documents, err := manifest.Split(text)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(documents) == 0 {
+		return []valuesSource{{name: file, plain: true}}, nil, nil // "helm get values" prints null for a release without values
 	}
 
-	documents := utilyaml.NewYAMLToJSONDecoder(bytes.NewReader(data))
-	for {
-		var doc object
-		err := documents.Decode(&doc)
-		if errors.Is(err, io.EOF) {
-			return sources, nil
+	// A HelmRelease may come before the OCIRepository or HelmChart that names its chart.
+	docs := make([]object, len(documents))
+	chartOf := map[string]string{}
+	for i, document := range documents {
+		if json.Unmarshal(document, &docs[i]) != nil {
+			return nil, nil, fmt.Errorf("document %d is not a map of keys and values", i+1)
 		}
-		if err != nil {
-			return nil, err
-		}
+		chartOf[nameOf(docs[i])] = cmp.Or(valueAt[string](docs[i], "spec", "url"), valueAt[string](docs[i], "spec", "chart"))
+	}
 
+	for _, doc := range docs {
 		switch {
 		case doc["kind"] == "Application":
 			found, err := applicationSources(doc)
 			if err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 			sources = append(sources, found...)
 		case doc["kind"] == "HelmRelease":
-			sources = append(sources, helmReleaseSource(doc))
+			sources = append(sources, helmReleaseSource(doc, chartOf))
 		case doc["kind"] == nil || doc["apiVersion"] == nil:
-			sources = append(sources, valuesSource{name: file, values: doc})
+			sources = append(sources, valuesSource{name: file, values: doc, plain: true})
+		default:
+			others = append(others, nameOf(doc))
 		}
 	}
+	return sources, others, nil
 }
 
-func helmReleaseSource(doc object) valuesSource {
+// nameOf returns "Kind name".
+func nameOf(doc object) string {
+	return valueAt[string](doc, "kind") + " " + valueAt[string](doc, "metadata", "name")
+}
+
+// chartAt returns the chart that a name, a path or a URL ends with.
+func chartAt(location string) chart {
+	_, name := path.Split(strings.TrimRight(location, "/"))
+	return chart(name)
+}
+
+// helmReleaseSource reads a HelmRelease. chartOf has the location of the chart that a chartRef leads to, by nameOf.
+func helmReleaseSource(doc object, chartOf map[string]string) valuesSource {
 	spec := valueAt[object](doc, "spec")
 	template := valueAt[object](spec, "chart", "spec")
+	ref := valueAt[string](spec, "chartRef", "kind") + " " + valueAt[string](spec, "chartRef", "name")
 	s := valuesSource{
-		name:     "HelmRelease " + valueAt[string](doc, "metadata", "name"),
-		chart:    chart(valueAt[string](template, "chart")),
+		name:     nameOf(doc),
+		chart:    chartAt(cmp.Or(valueAt[string](template, "chart"), chartOf[ref])),
 		version:  valueAt[string](template, "version"),
 		values:   valueAt[object](spec, "values"),
 		indirect: append(nonEmptyLists(spec, "valuesFrom", "postRenderers"), nonEmptyLists(template, "valuesFiles")...),
 	}
+	s.hint = valueAt[string](doc, "metadata", "namespace") + " " + s.name + " " + ref
 	if variable := fluxVariable.FindString(fmt.Sprint(s.values)); variable != "" {
 		s.indirect = append(s.indirect, "variables such as "+variable)
 	}
@@ -85,14 +115,15 @@ func applicationSources(doc object) (sources []valuesSource, err error) {
 	for _, entry := range entries {
 		helm := valueAt[object](entry, "helm")
 		s := valuesSource{
-			name:     "Application " + valueAt[string](doc, "metadata", "name"),
-			chart:    chart(valueAt[string](entry, "chart")),
+			name:     nameOf(doc),
+			hint:     nameOf(doc) + " " + valueAt[string](entry, "path"),
+			chart:    chartAt(valueAt[string](entry, "chart")),
 			version:  valueAt[string](entry, "targetRevision"),
 			values:   valueAt[object](helm, "valuesObject"),
 			indirect: nonEmptyLists(helm, "valueFiles", "parameters", "fileParameters"),
 		}
-		if path := valueAt[string](entry, "path"); path != "" {
-			s.indirect = append(s.indirect, "the files in "+path)
+		if folder := valueAt[string](entry, "path"); folder != "" {
+			s.indirect = append(s.indirect, "the files in "+folder)
 		}
 
 		// Without valuesObject, the values may be YAML text in helm.values.
@@ -108,6 +139,23 @@ func applicationSources(doc object) (sources []valuesSource, err error) {
 		sources = append(sources, s)
 	}
 	return sources, nil
+}
+
+// aboutCeph matches the names of a release that may be for one of the charts.
+var aboutCeph = regexp.MustCompile(`rook|ceph|castellan`)
+
+// isOfOtherChart reports whether the source must not be merged. alone is true if its file has no other source, and named is the
+// CHART of CHART=FILE, or "".
+func (s valuesSource) isOfOtherChart(alone bool, named chart) bool {
+	switch {
+	case s.plain, slices.Contains(charts, s.chart), len(subchartValues(s.values)) > 0:
+		return false
+	case alone:
+		return s.chart != "" && named == "" // CHART=FILE also suits a copy of the chart under another name
+	}
+
+	// Most charts share keys such as "resources", so among many releases the keys alone do not tell.
+	return s.chart != "" || !aboutCeph.MatchString(s.hint)
 }
 
 // nonEmptyLists returns those of the keys whose lists have entries.

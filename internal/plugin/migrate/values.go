@@ -20,6 +20,8 @@ type ValuesFiles struct {
 	versions map[chart]string
 	// unread lists what the files refer to but do not contain, and the values whose chart is unknown.
 	unread findings
+	// Skipped names the releases of other charts, and the objects that are no releases.
+	Skipped []string
 }
 
 // ReadValues reads files named as FILE or CHART=FILE. A file holds plain values, those of an umbrella
@@ -33,19 +35,22 @@ func ReadValues(args []string) (ValuesFiles, error) {
 			file = arg
 		}
 
-		sources, err := readSources(file)
+		sources, others, err := readSources(file)
 		if err != nil {
 			return files, fmt.Errorf("reading values from %s: %w", file, err)
 		}
+		files.Skipped = append(files.Skipped, others...)
 
 		found := false
 		for _, s := range sources {
-			if files.add(s, chart(named)) {
+			if s.isOfOtherChart(len(sources) == 1, chart(named)) {
+				files.Skipped = append(files.Skipped, s.name)
+			} else if files.add(s, chart(named)) {
 				found = true
 			}
 		}
 		if !found {
-			return files, fmt.Errorf("cannot tell which chart %s is for: write CHART=%[1]s, with one of %v", file, charts)
+			return files, fmt.Errorf("cannot tell which chart %s is for: pass the values or the release alone, as CHART=FILE, with one of %v", file, charts)
 		}
 	}
 	return files, nil
@@ -76,13 +81,7 @@ func (v *ValuesFiles) add(source valuesSource, named chart) bool {
 // valuesIn returns the values of each chart in doc. The values of an umbrella chart have them below the charts' names.
 // Any other doc belongs to the chart named or, if that is "", to the chart that its keys suggest.
 func valuesIn(doc object, named chart) map[chart]object {
-	subcharts := map[chart]object{}
-	for _, c := range charts {
-		if values, ok := doc[string(c)].(object); ok {
-			subcharts[c] = values
-		}
-	}
-	if len(subcharts) > 0 {
+	if subcharts := subchartValues(doc); len(subcharts) > 0 {
 		return subcharts
 	}
 
@@ -91,6 +90,17 @@ func valuesIn(doc object, named chart) map[chart]object {
 		return map[chart]object{named: doc}
 	}
 	return nil
+}
+
+// subchartValues returns the values that an umbrella chart has for each chart.
+func subchartValues(doc object) map[chart]object {
+	subcharts := map[chart]object{}
+	for _, c := range charts {
+		if values, ok := doc[string(c)].(object); ok {
+			subcharts[c] = values
+		}
+	}
+	return subcharts
 }
 
 // likeliestChart returns the chart that has the most top-level keys of values, or "" for a tie.

@@ -16,15 +16,15 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/jsonmergepatch"
-	"k8s.io/apimachinery/pkg/util/yaml"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/manifest"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // Result is the output of the command.
@@ -58,33 +58,25 @@ type Options struct {
 	ServerSide bool
 }
 
-// Read decodes YAML or JSON documents and expands lists.
+// Read decodes the objects in a user's YAML or JSON.
 func Read(r io.Reader) (objects []*unstructured.Unstructured, _ error) {
-	decoder := yaml.NewYAMLOrJSONDecoder(r, 4096)
-	for n := 1; ; n++ {
-		var raw json.RawMessage
-		obj := &unstructured.Unstructured{}
-		err := decoder.Decode(&raw)
-		switch {
-		case errors.Is(err, io.EOF):
-			return objects, nil
-		case err != nil:
-			return nil, err
-		case len(raw) == 0 || string(raw) == "null":
-			continue // an empty document
-		case obj.UnmarshalJSON(raw) != nil || obj.GetAPIVersion() == "" || (!obj.IsList() && obj.GetName() == ""):
-			return nil, fmt.Errorf("document %d needs an apiVersion, a kind and a metadata.name", n)
-		case obj.IsList():
-			if err := obj.EachListItem(func(item runtime.Object) error {
-				objects = append(objects, item.(*unstructured.Unstructured))
-				return nil
-			}); err != nil {
-				return nil, err
-			}
-		default:
-			objects = append(objects, obj)
-		}
+	text, err := usertext.Read(r)
+	if err != nil {
+		return nil, err
 	}
+	documents, err := manifest.Split(text)
+	if err != nil {
+		return nil, err
+	}
+
+	for i, document := range documents {
+		obj := &unstructured.Unstructured{}
+		if obj.UnmarshalJSON(document) != nil || obj.GetAPIVersion() == "" || obj.GetName() == "" {
+			return nil, fmt.Errorf("document %d needs an apiVersion, a kind and a metadata.name", i+1)
+		}
+		objects = append(objects, obj)
+	}
+	return objects, nil
 }
 
 // Run previews the objects. It fails before asking the operator if the caller may not apply one.

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // minLiteral is the minimum length of a known secret that is removed wherever it occurs. A shorter one would
@@ -64,6 +65,7 @@ func (r redactor) learnSecret(s *corev1.Secret) {
 	for key, value := range s.Data {
 		if !slices.Contains(public, key) {
 			r.learn(string(value))
+			r.learn(string(usertext.Decode(value))) // as the operator passes it on
 		}
 	}
 }

@@ -6,11 +6,13 @@
 package backup
 
 import (
+	"bytes"
 	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"time"
 
@@ -30,8 +32,12 @@ import (
 // Format is the version of the file that Write produces. It rises when an older reader would restore it wrongly.
 const Format = 1
 
-// maxSize bounds the decompressed file. 100,000 volumes with their PVCs take about 300 MB.
-const maxSize = 1 << 30
+const (
+	// maxSize bounds the decompressed file. 100,000 volumes with their PVCs take about 300 MB.
+	maxSize = 1 << 30
+	// maxCompressed bounds the file itself, and so the memory that it takes to refuse one.
+	maxCompressed = 256 << 20
+)
 
 // Archive is the content of a backup. It holds every key of the cluster in plaintext.
 type Archive struct {
@@ -119,7 +125,7 @@ func encrypt(w io.Writer, archive *Archive, limit int, recipients []age.Recipien
 		return fmt.Errorf("encrypting the backup: %w", err)
 	}
 
-	compressed := gzip.NewWriter(encrypted)
+	compressed := gzip.NewWriter(&limitedWriter{encrypted, maxCompressed})
 	return errors.Join(json.NewEncoder(&limitedWriter{compressed, limit}).Encode(archive), compressed.Close(), encrypted.Close())
 }
 
@@ -142,8 +148,9 @@ func (w *limitedWriter) Write(p []byte) (int, error) {
 
 // Errors of Read. None quotes the file, which may hold keys.
 var (
-	ErrWrongKey = errors.New("the backup was not encrypted for this key")
-	ErrDamaged  = errors.New("the file is damaged or is not a backup")
+	ErrWrongKey  = errors.New("the backup was not encrypted for this key")
+	ErrDamaged   = errors.New("the file is damaged or is not a backup")
+	ErrOversized = errors.New("the file is above the limit of a backup, which is 256 MiB, and 1 GiB when unpacked")
 )
 
 // Read decrypts and checks a whole file.
@@ -176,24 +183,43 @@ func Read(r io.Reader, identities ...age.Identity) (*Archive, error) {
 	return archive, nil
 }
 
-func decrypt(r io.Reader, limit int64, identities []age.Identity) ([]byte, error) {
-	compressed, err := age.Decrypt(r, identities...)
-	if _, wrong := errors.AsType[*age.NoIdentityMatchError](err); wrong {
-		return nil, ErrWrongKey
-	}
+// decrypt returns the JSON of a file, if it has at most limit bytes.
+func decrypt(r io.Reader, limit int, identities []age.Identity) ([]byte, error) {
+	decrypted, err := age.Decrypt(r, identities...)
 	if err != nil {
-		return nil, ErrDamaged
+		return nil, whyUnreadable(err)
 	}
 
+	// A small file can unpack to any size. So it is first unpacked only to be measured, and just its compressed form is kept.
+	var compressed bytes.Buffer
+	size, err := unpack(&limitedWriter{io.Discard, limit}, io.TeeReader(decrypted, &limitedWriter{&compressed, min(limit, maxCompressed)}))
+	if err != nil {
+		return nil, whyUnreadable(err)
+	}
+
+	data := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead)) // with less room, the buffer would double to look for the end
+	_, err = unpack(data, &compressed)
+	return data.Bytes(), err
+}
+
+func unpack(to io.Writer, compressed io.Reader) (size int64, _ error) {
 	plain, err := gzip.NewReader(compressed)
 	if err != nil {
-		return nil, ErrDamaged
+		return 0, err
 	}
+	return io.Copy(to, plain) //nolint:gosec // decrypt limits the size
+}
 
-	// One byte more than the limit is read, to tell a file that is too large from one that just fits.
-	data, err := io.ReadAll(io.LimitReader(plain, limit+1))
-	if err != nil || int64(len(data)) > limit {
-		return nil, ErrDamaged
+// whyUnreadable replaces an error that might quote the file.
+func whyUnreadable(err error) error {
+	if _, wrong := errors.AsType[*age.NoIdentityMatchError](err); wrong {
+		return ErrWrongKey
 	}
-	return data, nil
+	if failed, ok := errors.AsType[*os.PathError](err); ok {
+		return failed.Err
+	}
+	if errors.Is(err, errTooLarge) {
+		return ErrOversized
+	}
+	return ErrDamaged
 }

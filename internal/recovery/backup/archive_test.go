@@ -2,9 +2,13 @@ package backup
 
 import (
 	"bytes"
+	"compress/gzip"
 	"errors"
 	"fmt"
+	"os"
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 
 	"filippo.io/age"
@@ -82,9 +86,48 @@ func TestEveryDamageIsFound(t *testing.T) {
 			}
 		}
 	}
+}
 
-	if _, err := decrypt(bytes.NewReader(file), 100, []age.Identity{key}); !errors.Is(err, ErrDamaged) {
-		t.Errorf("above the limit: got %v, want %v", err, ErrDamaged)
+func TestOversizedFileIsRefusedInLittleMemory(t *testing.T) {
+	const limit = 16 << 20
+	key := newKey(t)
+	large := sample()
+	large.Auth = strings.Repeat("a", limit)
+	file := encrypted(t, large, key.Recipient())
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := decrypt(bytes.NewReader(file), limit, []age.Identity{key})
+	runtime.ReadMemStats(&after)
+	if used := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, ErrOversized) || used > limit/8 {
+		t.Errorf("got %v with %d bytes of memory, want %v with at most %d", err, used, ErrOversized, limit/8)
+	}
+}
+
+// Empty gzip streams unpack to nothing, so only the limit on the file itself ends them.
+func TestLargeFileIsRefusedWhateverItUnpacksTo(t *testing.T) {
+	key := newKey(t)
+	var file bytes.Buffer
+	w := must(age.Encrypt(&file, key.Recipient()))
+	for range 100 {
+		if err := gzip.NewWriter(w).Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := decrypt(&file, 1000, []age.Identity{key}); !errors.Is(err, ErrOversized) {
+		t.Errorf("got %v, want %v", err, ErrOversized)
+	}
+}
+
+func TestFolderIsNotCalledDamaged(t *testing.T) {
+	folder := must(os.Open(t.TempDir()))
+	defer func() { _ = folder.Close() }()
+	if _, err := Read(folder, newKey(t)); !errors.Is(err, syscall.EISDIR) {
+		t.Errorf("got %v, want %v", err, syscall.EISDIR)
 	}
 }
 

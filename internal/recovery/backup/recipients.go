@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"io"
+	"regexp"
 	"strings"
 
 	"filippo.io/age"
@@ -17,7 +18,7 @@ var (
 // ParseRecipients reads public keys from age-keygen, one on each line, for which Write can encrypt a backup.
 func ParseRecipients(text string) ([]age.Recipient, error) {
 	//nolint:staticcheck // its successor refuses the classic keys that users have
-	recipients, err := age.ParseRecipients(strings.NewReader(text))
+	recipients, err := age.ParseRecipients(withoutPadding(text))
 	if err != nil {
 		return nil, errNotPublicKey
 	}
@@ -27,4 +28,16 @@ func ParseRecipients(text string) ([]age.Recipient, error) {
 		return nil, errMixedKeys
 	}
 	return recipients, nil
+}
+
+// ParseIdentities reads private keys from age-keygen. Its error may quote the text.
+func ParseIdentities(text string) ([]age.Identity, error) {
+	return age.ParseIdentities(withoutPadding(text))
+}
+
+// padding matches the white space around a line, which pasting adds and age refuses.
+var padding = regexp.MustCompile(`(?m)^[\pZ\t]+|[\pZ\t\r]+$`)
+
+func withoutPadding(text string) io.Reader {
+	return strings.NewReader(padding.ReplaceAllString(text, ""))
 }

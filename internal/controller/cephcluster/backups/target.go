@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // target holds the settings in the Secret that spec.backup.secretName names.
@@ -42,7 +43,7 @@ func parseTarget(secret *corev1.Secret) (parsed target, err error) {
 		return parsed, errors.New("does not exist")
 	}
 
-	get := func(key string) string { return strings.TrimSpace(string(secret.Data[key])) }
+	get := func(key string) string { return usertext.Trimmed(secret.Data[key]) }
 	for _, key := range []string{"endpoint", "bucket", "recipients", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"} {
 		if get(key) == "" {
 			return parsed, fmt.Errorf("lacks the key %s", key)

@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // OptionsRecord holds the options that the operator has set.
@@ -206,7 +207,7 @@ func (c *Controller) readSecretOptions(ctx context.Context, cl *cephv1.CephClust
 			}
 
 			option := options.Option{Who: who, Name: options.Normalize(name)}
-			out[option] = options.Value{Text: ceph.NewSecret(string(value)), FromSecret: true, From: field, Unresolved: !ok}
+			out[option] = options.Value{Text: ceph.NewSecret(usertext.Value(value)), FromSecret: true, From: field, Unresolved: !ok}
 		}
 	}
 

@@ -10,6 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/saved"
 )
 
 // A value that Ceph normalizes is set once, and an option survives the loss of its Secret.
@@ -50,5 +51,23 @@ func TestOptionsSettle(t *testing.T) {
 	cl.Spec.CephConfigFromSecret = nil
 	if reconcile() != 1 {
 		t.Errorf("the option outlives its field: %v", db)
+	}
+}
+
+func TestSavedPasswordReachesCeph(t *testing.T) {
+	for form, content := range saved.Forms("pass word\n") {
+		store, err := kittest.NewStore(scheme.Scheme, &corev1.Secret{Namespace: "ns", Name: "s", Data: map[string][]byte{"k": content}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := &Controller{}
+		c.Live = store.Client()
+		cl := &cephv1.CephCluster{Namespace: "ns"}
+		cl.Spec.CephConfigFromSecret = map[string]map[string]corev1.SecretKeySelector{"global": {"password": {Name: "s", Key: "k"}}}
+
+		values, _, err := c.readSecretOptions(t.Context(), cl)
+		if got := values[options.Option{Who: "global", Name: "password"}].Text.Reveal(); err != nil || got != "pass word" {
+			t.Errorf("%s: got %q and the error %v, want %q", form, got, err, "pass word")
+		}
 	}
 }

@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"bytes"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -23,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/objectstore"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // Config is a store's gateway configuration with all Secrets resolved.
@@ -140,7 +140,7 @@ func Option(store *cephv1.CephObjectStore, name string) options.Option {
 func (r *resolver) set(field, name string, value any) {
 	option := options.Value{Text: ceph.NewSecret(fmt.Sprint(value)), From: field}
 	if data, ok := value.([]byte); ok {
-		option.Text = ceph.NewSecret(string(data))
+		option.Text = ceph.NewSecret(usertext.Value(data))
 		option.FromSecret = true
 	}
 	r.Options[Option(r.store, name)] = option
@@ -152,12 +152,13 @@ func (r *resolver) setIfPresent[T any](field, name string, value *T) {
 	}
 }
 
-// secret returns the value of the first of keys that the Secret has, or reports a problem.
+// secret returns the text of the first of keys that the Secret has, or reports a problem. The gateways get a copy of that text,
+// and do not mount the Secret.
 func (r *resolver) secret(field, name string, keys ...string) []byte {
 	data, found := r.secrets(name)
 	for _, key := range keys {
 		if len(data[key]) > 0 {
-			return data[key]
+			return usertext.Decode(data[key])
 		}
 	}
 
@@ -179,7 +180,7 @@ func (r *resolver) external() {
 	}
 
 	key := func(name string) ceph.Secret {
-		return ceph.NewSecret(string(bytes.TrimSpace(r.secret(field, objectstore.AdminUser, name))))
+		return ceph.NewSecret(usertext.Trimmed(r.secret(field, objectstore.AdminUser, name)))
 	}
 	r.Connection = objectstore.Connection{URL: objectstore.Advertised(r.store).URL(), AccessKey: key("accessKey"), SecretKey: key("secretKey")}
 

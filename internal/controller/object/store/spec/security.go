@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // This file resolves a store's TLS, Keystone and Vault settings.
@@ -45,7 +46,7 @@ func (r *resolver) trust(secret string, chain []byte) {
 	r.watchExpiry(certificateField, secret, chain)
 
 	data, _ := r.secrets(secret)
-	r.Connection.Trust = Certificates(chain) + Certificates(data["ca.crt"])
+	r.Connection.Trust = Certificates(chain) + Certificates(usertext.Decode(data["ca.crt"]))
 	r.Connection.InsecureSkipVerify = string(data["insecureSkipVerify"]) == "true"
 }
 
@@ -177,8 +178,8 @@ func (r *resolver) keystone() {
 	}
 
 	data, _ := r.secrets(name)
-	for key, want := range map[string]string{"OS_AUTH_TYPE": "password", "OS_IDENTITY_API_VERSION": "3", "OS_PROJECT_DOMAIN_NAME": string(domain)} {
-		if have := string(data[key]); have != "" && have != want {
+	for key, want := range map[string]string{"OS_AUTH_TYPE": "password", "OS_IDENTITY_API_VERSION": "3", "OS_PROJECT_DOMAIN_NAME": usertext.Value(domain)} {
+		if have := usertext.Value(data[key]); have != "" && have != want {
 			r.problem(field, "%s of Secret %q is not supported: RGW needs password authentication, API version 3, and the user and project in one domain",
 				key, name)
 		}
@@ -269,7 +270,7 @@ func (r *resolver) vaultAsGateways(prefix, engine string, details map[string]str
 		},
 		// A token of only whitespace must not become empty, because package kms would then log in with the operator's
 		// ServiceAccount.
-		Token: cmp.Or(strings.TrimSpace(string(r.Files[prefix+"token"])), "blank"),
+		Token: cmp.Or(usertext.Trimmed(r.Files[prefix+"token"]), "blank"),
 		CA:    r.Files[prefix+"ssl-cacert"],
 		Cert:  r.Files[prefix+"ssl-clientcert"],
 		Key:   r.Files[prefix+"ssl-clientkey"],
