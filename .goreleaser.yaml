@@ -1,4 +1,4 @@
-# The kubectl plugin and its krew manifest. Run by hack/release, which builds the rest of a release.
+# The kubectl plugin and its krew manifests. Run by hack/release, which builds the rest of a release.
 version: 2
 project_name: castellan
 dist: bin/release/plugin
@@ -37,5 +37,14 @@ krews:
     description: |
       Shows what a Ceph cluster is waiting for, replaces disks, pairs clusters for
       disaster recovery, and checks a Rook cluster before a migration.
+    url_template: "https://github.com/castellan-storage/castellan/releases/download/v{{ .Version }}/{{ .ArtifactName }}"
+    skip_upload: true
+  # The name belongs to Rook in the krew index, so this manifest is installed from its file.
+  - name: rook-ceph
+    homepage: https://github.com/castellan-storage/castellan
+    short_description: Castellan's plugin under the name of Rook's
+    description: |
+      Runs the command lines of Rook's plugin on a cluster that Castellan manages.
+    caveats: Install the plugin castellan too, because help and advice name its commands.
     url_template: "https://github.com/castellan-storage/castellan/releases/download/v{{ .Version }}/{{ .ArtifactName }}"
     skip_upload: true

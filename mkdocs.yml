@@ -166,6 +166,7 @@ nav:
           - reference/migration.md
           - reference/csi-takeover.md
           - reference/rook-manifests.md
+          - reference/rook-tools.md
       - API:
           - ceph.rook.io: reference/ceph.md
           - csi.ceph.io: reference/csi.md

@@ -1,4 +1,4 @@
-// Command kubectl-castellan is Castellan's kubectl plugin.
+// Command kubectl-castellan is Castellan's kubectl plugin. Under the name kubectl-rook_ceph, it replaces Rook's.
 //
 // It accepts kubectl's connection flags. Its command line is in internal/plugin/commands.
 package main
@@ -29,10 +29,16 @@ func main() {
 	klog.SetLogger(logr.Discard())
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal also ends a prompt
+
+	// kubectl runs "kubectl rook-ceph" as kubectl-rook_ceph.
+	program := filepath.Base(os.Args[0])
 	cmd := commands.Root(version, commands.Connect)
+	if strings.Contains(strings.ReplaceAll(program, "-", "_"), "rook_ceph") {
+		cmd = commands.RookRoot(version, commands.Connect)
+	}
 
 	// kubectl completes a plugin's arguments by running a program of this name.
-	if strings.HasPrefix(filepath.Base(os.Args[0]), "kubectl_complete-") {
+	if strings.HasPrefix(program, "kubectl_complete-") {
 		cmd.SetArgs(append([]string{cobra.ShellCompRequestCmd}, os.Args[1:]...))
 	}
 

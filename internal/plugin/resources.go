@@ -42,7 +42,7 @@ func (p *Plugin) OwnKind(name string) (schema.GroupVersionKind, error) {
 	for _, kind := range OwnKinds(p.Client.Scheme()) {
 		short := strings.TrimSuffix(name, "."+kind.Group)
 		isClaim := short == "obc" && kind.Kind == "ObjectBucketClaim"
-		if isClaim || strings.EqualFold(short, kind.Kind) || short == Resource(kind).Resource {
+		if isClaim || strings.EqualFold(short, kind.Kind) || strings.EqualFold(short, Resource(kind).Resource) {
 			return kind, nil
 		}
 	}

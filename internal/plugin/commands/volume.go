@@ -231,9 +231,14 @@ func snapshotCmd(c *connection) *cobra.Command {
 	list.Flags().BoolVar(&orphaned, "orphaned", false, "list only orphaned snapshots")
 
 	deleteCmd := c.cephfsVerb(&scope, &cobra.Command{
-		Use: "delete SUBVOLUME SNAPSHOT", Short: "Delete an orphaned snapshot", Args: cobra.ExactArgs(2),
+		Use: "delete [FILESYSTEM] SUBVOLUME SNAPSHOT", Short: "Delete an orphaned snapshot", Args: cobra.RangeArgs(2, 3),
+		PreRun: func(_ *cobra.Command, args []string) {
+			if len(args) == 3 {
+				scope.Filesystem = args[0]
+			}
+		},
 	}, func(ctx context.Context, fs *volume.CephFS, args []string) (plugin.Outcome, error) {
-		return fs.Delete(ctx, args[0], args[1], confirm)
+		return fs.Delete(ctx, args[len(args)-2], args[len(args)-1], confirm)
 	})
 
 	cmd := &cobra.Command{Use: "cephfs-snap", Short: "Find and delete orphaned CephFS snapshots"}
