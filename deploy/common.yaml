@@ -465,16 +465,47 @@ spec:
     - {name: before, expression: "dyn(oldObject).?data.orValue({})"}
     - {name: after, expression: "dyn(object).?data.orValue({})"}
     - {name: placeholder, expression: "'bW9uLXNlY3JldA=='"}
+    - name: managed
+      expression: >-
+        !(variables.before[?'mon-secret'].orValue('') in ['', variables.placeholder]) &&
+        !('castellan.ceph.io/imported' in oldObject.metadata.?annotations.orValue({}))
   validations:
     - expression: >-
-        variables.after[?'mon-secret'].orValue('') != variables.placeholder ||
-        variables.before[?'mon-secret'].orValue('') in ['', variables.placeholder] ||
-        'castellan.ceph.io/imported' in oldObject.metadata.?annotations.orValue({})
+        !variables.managed || variables.after[?'mon-secret'].orValue('') != variables.placeholder &&
+        variables.after[?'ceph-username'].orValue('') in [string(variables.before[?'ceph-username'].orValue('')), 'Y2xpZW50LmFkbWlu']
       message: this would overwrite the keys of the Ceph cluster in this namespace; import the external cluster into another one
+    - expression: >-
+        !variables.managed || variables.after[?'mon-secret'] != variables.before[?'mon-secret'] ||
+        variables.before[?'fsid'].orValue('') == '' || variables.after[?'fsid'].orValue('') in ['', string(variables.before['fsid'])]
+      message: >-
+        this would overwrite the fsid of the Ceph cluster in this namespace; to bring back an earlier cluster from its disks, run
+        kubectl castellan restore
     - expression: >-
         variables.after[?'mapping'].orValue('') != '{}' ||
         !variables.before[?'mapping'].orValue('').startsWith('{"node":{"')
       message: this would overwrite the mons of the Ceph cluster in this namespace; import the external cluster into another one
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: castellan-stopped-operator
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [deployments, deployments/scale], resourceNames: [rook-ceph-operator]}
+  matchConditions:
+    - {name: own-operator, expression: "request.namespace == 'rook-ceph'"}
+  validations:
+    - expression: dyn(object).spec.?replicas.orValue(0) > 0 || dyn(oldObject).spec.?replicas.orValue(0) == 0
+      message: >-
+        if you follow a guide of Rook, start the operator again and use kubectl castellan restore-deleted, osd remove, cluster stop or
+        restore instead; Rook's guide for a deleted CephCluster would print all Secrets
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -581,7 +612,7 @@ spec:
   validationActions: [Deny]
 ---
 # The import of an external cluster has objects of the same names as the identity of a managed one.
-# It is recognized by its placeholders.
+# It is recognized by its placeholders, or by its user. Rook's guide to adopting a cluster changes only the fsid.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
@@ -594,6 +625,20 @@ metadata:
 spec:
   policyName: castellan-identity
   validationActions: [Deny]
+---
+# Rook's runbooks begin by stopping the operator. That is not denied, because it is also how to halt the operator in an emergency.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: castellan-stopped-operator
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  policyName: castellan-stopped-operator
+  validationActions: [Warn]
 ---
 # Under Argo CD, the cluster chart cannot see which defaults a cluster was created with. It marks what it has assumed.
 apiVersion: admissionregistration.k8s.io/v1

@@ -13,6 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
+	appsv1client "k8s.io/client-go/kubernetes/typed/apps/v1"
+	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -373,3 +375,35 @@ func TestNodeFencingPolicy(t *testing.T) {
 
 // patchCase is a merge patch, and the name of the object to which it is sent.
 type patchCase struct{ target, patch string }
+
+// Rook's runbooks begin with "kubectl scale" or "kubectl edit". Both stop the operator, with a warning.
+func TestStoppingTheOperatorWarnsOfRooksGuides(t *testing.T) {
+	admin := install(t, "common.yaml")
+	meta := metaWithAppLabel("rook-ceph-operator", "rook-ceph-operator")
+	must(t, client.IgnoreAlreadyExists(admin.Create(t.Context(), &appsv1.Deployment{ObjectMeta: meta, Spec: appsv1.DeploymentSpec{
+		Selector: &metav1.LabelSelector{MatchLabels: meta.Labels},
+		Template: corev1.PodTemplateSpec{ObjectMeta: meta, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "x", Image: "x"}}}},
+	}})))
+
+	var warnings strings.Builder
+	cfg := server.Config(t)
+	cfg.WarningHandler = rest.NewWarningWriter(&warnings, rest.WarningWriterOptions{})
+	deployments := appsv1client.NewForConfigOrDie(cfg).Deployments(rookNamespace)
+	warns := func(replicas string, subresource ...string) bool {
+		warnings.Reset()
+		patch := []byte(`{"spec":{"replicas":` + replicas + `}}`)
+		_, err := deployments.Patch(t.Context(), meta.Name, types.MergePatchType, patch, metav1.PatchOptions{DryRun: []string{metav1.DryRunAll}}, subresource...)
+		must(t, err)
+		return strings.Contains(warnings.String(), "kubectl castellan restore-deleted")
+	}
+
+	// The policy takes effect a moment after it is created.
+	if wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, 20*time.Second, true, func(context.Context) (bool, error) {
+		return warns("0", "scale") && warns("0"), nil
+	}) != nil {
+		t.Errorf("stopping the operator gave the warnings %q, want the commands to use", &warnings)
+	}
+	if warns("2", "scale") || warnings.Len() > 0 {
+		t.Errorf("scaling the operator up gave the warnings %q, want none", &warnings)
+	}
+}

@@ -324,6 +324,10 @@ func TestImportKeepsManagedIdentity(t *testing.T) {
 	secret := func(key string, annotations map[string]string) client.Object {
 		return &corev1.Secret{Name: "rook-ceph-mon", Annotations: annotations, StringData: map[string]string{"mon-secret": key}}
 	}
+	identity := func(key, user, fsid string) client.Object {
+		return &corev1.Secret{Name: "rook-ceph-mon", StringData: map[string]string{"mon-secret": key, "ceph-username": user, "fsid": fsid}}
+	}
+	const adminUser, importedUser = "client.admin", "client.healthchecker"
 	mons := func(mapping string) client.Object {
 		return &corev1.ConfigMap{ObjectMeta: metaInRookCeph("rook-ceph-mon-endpoints"), Data: map[string]string{"mapping": mapping}}
 	}
@@ -334,6 +338,13 @@ func TestImportKeepsManagedIdentity(t *testing.T) {
 	}{
 		{name: "an import overwrites the key", before: secret("key", nil), after: secret("mon-secret", nil), denied: true},
 		{name: "an import overwrites the mapping", before: mons(`{"node":{"a":null}}`), after: mons("{}"), denied: true},
+		{name: "Rook's script patches the user", before: identity("key", adminUser, "a"), after: identity("key", importedUser, "a"), denied: true},
+		{name: "Rook's guide edits the fsid", before: identity("key", adminUser, "a"), after: identity("key", adminUser, "b"), denied: true},
+		{name: "the user is repaired", before: identity("key", importedUser, "a"), after: identity("key", adminUser, "a")},
+		{name: "a whole identity is restored", before: identity("key", adminUser, "a"), after: identity("restored", adminUser, "b")},
+		{name: "a mistyped fsid is removed", before: identity("key", adminUser, "a"), after: identity("key", adminUser, "")},
+		{name: "the fsid is added again", before: identity("key", adminUser, ""), after: identity("key", adminUser, "b")},
+		{name: "an import gets another user", before: identity("mon-secret", adminUser, "a"), after: identity("mon-secret", importedUser, "a")},
 		{name: "the key is rotated", before: secret("key", nil), after: secret("rotated", nil)},
 		{name: "an import is repeated", before: secret("mon-secret", nil), after: secret("mon-secret", nil)},
 		{name: "a key replaces the placeholder", before: secret("mon-secret", nil), after: secret("restored", nil)},

@@ -14,8 +14,10 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -27,6 +29,11 @@ import (
 func RemoveStopped(ctx context.Context, p *plugin.Plugin, target plugin.Target, removal Removal) (plugin.Outcome, error) {
 	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
+		return plugin.Outcome{}, err
+	}
+
+	operatorNamespace, _ := p.OperatorNamespaceOf(ctx, cluster.Namespace) // see refuseStoppedOperator
+	if err := refuseStoppedOperator(ctx, p, operatorNamespace); err != nil {
 		return plugin.Outcome{}, err
 	}
 
@@ -157,6 +164,11 @@ func purgeStep(
 		return "skipped because it is running; scale its Deployment to 0, or use `kubectl castellan osd remove`", true, nil
 	}
 
+	operatorNamespace := cmp.Or(deployment.Spec.Template.Labels[names.OperatorNamespaceLabel], namespace)
+	if err := refuseStoppedOperator(ctx, p, operatorNamespace); err != nil {
+		return "", true, err
+	}
+
 	request, err := requestRemovalByID(o, removal.PreservePVCs)
 	if err != nil {
 		return "", false, err
@@ -165,7 +177,23 @@ func purgeStep(
 		return "", false, err
 	}
 	requestedOn[id] = deployment.UID
-	return "removal requested; waiting for the operator, which must be running (see status.storage.replacements of the CephCluster)", false, nil
+	return "removal requested; waiting for the operator (see status.storage.replacements of the CephCluster). " +
+		"If you have stopped it, run `" + startOperator(operatorNamespace) + "`", false, nil
+}
+
+// refuseStoppedOperator fails if the operator is scaled to 0, as Rook's guide advises before a purge. The purge would wait for ever.
+// An operator that cannot be read is no obstacle, because the Job has no permissions in another namespace.
+func refuseStoppedOperator(ctx context.Context, p *plugin.Plugin, namespace string) error {
+	var operator appsv1.Deployment
+	err := p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: plugin.OperatorName}, &operator)
+	if err == nil && ptr.Deref(operator.Spec.Replicas, 1) == 0 {
+		return fmt.Errorf("the operator removes the OSDs, and it is stopped: run `%s`, and try again", startOperator(namespace))
+	}
+	return nil
+}
+
+func startOperator(namespace string) string {
+	return fmt.Sprintf("kubectl -n %s scale deployment %s --replicas=1", advice.Name(namespace), plugin.OperatorName)
 }
 
 // lacksRoom reports whether the operator has refused to remove the OSD because its data has nowhere to go.

@@ -13,6 +13,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
@@ -86,6 +87,25 @@ func TestPurgeJob(t *testing.T) {
 	got := purge(stopped, deleteDeployment, 2, 5)
 	if !strings.Contains(got, "osd.5: removed") || !strings.Contains(got, `"rook-ceph-osd-2" not found`) {
 		t.Errorf("the result is %q, want osd.5 to be removed and osd.2 not to be found", got)
+	}
+}
+
+// Rook's guide stops the operator before a purge, and starts it only afterwards.
+func TestPurgeRefusesAStoppedOperator(t *testing.T) {
+	w := plugintest.NewWorld(t)
+	operator := &appsv1.Deployment{Namespace: w.Namespace, Name: plugin.OperatorName, Spec: appsv1.DeploymentSpec{Replicas: new(int32(0))}}
+	if err := w.Create(t.Context(), operator); err != nil {
+		t.Fatal(err)
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	removal := Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5"}
+	start := "kubectl -n " + w.Namespace + " scale deployment rook-ceph-operator --replicas=1"
+	plugintest.Contains(t, fmt.Sprint(Purge(ctx, w.Plugin, w.Namespace, removal)), start)
+	plugintest.Contains(t, fmt.Sprint(RemoveStopped(ctx, w.Plugin, w.Target(), removal)), start)
+	if request := w.Annotations()[names.RemoveAnnotation]; request != "" {
+		t.Errorf("the request %q is left, want none", request)
 	}
 }
 

@@ -58,7 +58,7 @@ that applying deploy/operator.yaml does not reset what a user has configured.
 {{- end -}}
 {{- end }}
 
-{{/* A ValidatingAdmissionPolicy's binding, then its beginning. The caller continues its spec. Takes (list root name). */}}
+{{/* A ValidatingAdmissionPolicy's binding, then its beginning. The caller continues its spec. Takes (list root name), or (list root "Warn" name) to deny nothing. */}}
 {{- define "rook-ceph.policy" -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -67,7 +67,7 @@ metadata:
   {{ include "castellan.labels" (first .) }}
 spec:
   policyName: {{ last . }}
-  validationActions: [Deny]
+  validationActions: [{{ if eq (len .) 3 }}{{ index . 1 }}{{ else }}Deny{{ end }}]
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

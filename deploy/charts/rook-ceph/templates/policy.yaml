@@ -108,7 +108,7 @@
     {{- end }}
 ---
 # The import of an external cluster has objects of the same names as the identity of a managed one.
-# It is recognized by its placeholders.
+# It is recognized by its placeholders, or by its user. Rook's guide to adopting a cluster changes only the fsid.
 {{ include "rook-ceph.policy" (list . "castellan-identity") }}
   matchConstraints:
     resourceRules:
@@ -121,16 +121,38 @@
     - {name: before, expression: "dyn(oldObject).?data.orValue({})"}
     - {name: after, expression: "dyn(object).?data.orValue({})"}
     - {name: placeholder, expression: "'{{ b64enc "mon-secret" }}'"}
+    - name: managed
+      expression: >-
+        !(variables.before[?'mon-secret'].orValue('') in ['', variables.placeholder]) &&
+        !('castellan.ceph.io/imported' in oldObject.metadata.?annotations.orValue({}))
   validations:
     - expression: >-
-        variables.after[?'mon-secret'].orValue('') != variables.placeholder ||
-        variables.before[?'mon-secret'].orValue('') in ['', variables.placeholder] ||
-        'castellan.ceph.io/imported' in oldObject.metadata.?annotations.orValue({})
+        !variables.managed || variables.after[?'mon-secret'].orValue('') != variables.placeholder &&
+        variables.after[?'ceph-username'].orValue('') in [string(variables.before[?'ceph-username'].orValue('')), '{{ b64enc "client.admin" }}']
       message: this would overwrite the keys of the Ceph cluster in this namespace; import the external cluster into another one
+    - expression: >-
+        !variables.managed || variables.after[?'mon-secret'] != variables.before[?'mon-secret'] ||
+        variables.before[?'fsid'].orValue('') == '' || variables.after[?'fsid'].orValue('') in ['', string(variables.before['fsid'])]
+      message: >-
+        this would overwrite the fsid of the Ceph cluster in this namespace; to bring back an earlier cluster from its disks, run
+        kubectl castellan restore
     - expression: >-
         variables.after[?'mapping'].orValue('') != '{}' ||
         !variables.before[?'mapping'].orValue('').startsWith('{"node":{"')
       message: this would overwrite the mons of the Ceph cluster in this namespace; import the external cluster into another one
+---
+# Rook's runbooks begin by stopping the operator. That is not denied, because it is also how to halt the operator in an emergency.
+{{ include "rook-ceph.policy" (list . "Warn" "castellan-stopped-operator") }}
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [deployments, deployments/scale], resourceNames: [rook-ceph-operator]}
+  matchConditions:
+    - {name: own-operator, expression: "request.namespace == '{{ .Release.Namespace }}'"}
+  validations:
+    - expression: dyn(object).spec.?replicas.orValue(0) > 0 || dyn(oldObject).spec.?replicas.orValue(0) == 0
+      message: >-
+        if you follow a guide of Rook, start the operator again and use kubectl castellan restore-deleted, osd remove, cluster stop or
+        restore instead; Rook's guide for a deleted CephCluster would print all Secrets
 ---
 # Under Argo CD, the cluster chart cannot see which defaults a cluster was created with. It marks what it has assumed.
 {{ include "rook-ceph.policy" (list . "castellan-chart-defaults") }}
