@@ -280,7 +280,7 @@ func checkNetwork(cl *cephv1.CephCluster, f *findings) {
 		f.warn(cl, "spec.network.selectors.public: Castellan's operator connects to the OSDs itself; "+
 			"if pods cannot reach this network through their node, set the chart value useOperatorHostNetwork")
 	}
-	if n.DualStack && !cl.Spec.External.Enable {
+	if n.DualStack {
 		f.warn(cl, "%s", network.DualStackWarning)
 	}
 }

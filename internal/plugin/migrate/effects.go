@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"path"
@@ -185,10 +186,7 @@ func (in *Installation) driverChanges(e evaluation, namespace string) (found fin
 		return nil, err
 	}
 
-	liveDefaults := &csiv1.DriverSpec{}
-	if config := in.objectNamed[*csiv1.OperatorConfig](in.namespace, csiv1.OperatorConfigDefaultName); config != nil && config.Spec.DriverSpecDefaults != nil {
-		liveDefaults = config.Spec.DriverSpecDefaults
-	}
+	liveDefaults := cmp.Or(in.driverDefaults(), &csiv1.DriverSpec{})
 	if rendered.Defaults == nil {
 		rendered.Defaults = liveDefaults
 	}

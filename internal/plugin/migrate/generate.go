@@ -248,10 +248,7 @@ func (in *Installation) drivers() map[string]*csiv1.Driver {
 // driversChartValues returns the values of the chart ceph-csi-drivers that describe the running drivers.
 func (in *Installation) driversChartValues() (object, error) {
 	byName := in.drivers()
-	defaults := &csiv1.DriverSpec{}
-	if config := in.objectNamed[*csiv1.OperatorConfig](in.namespace, csiv1.OperatorConfigDefaultName); config != nil {
-		defaults = cmp.Or(config.Spec.DriverSpecDefaults, defaults)
-	}
+	defaults := cmp.Or(in.driverDefaults(), &csiv1.DriverSpec{})
 
 	// Each driver's values include the defaults that apply to it. So an OperatorConfig is needed only for Drivers in other
 	// namespaces, and if a Driver's own image set is layered over a different one in the defaults.

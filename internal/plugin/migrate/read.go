@@ -7,6 +7,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -109,7 +111,7 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 	}
 	in.nodes = nodes.Items
 
-	claims, err := readBucketClaims(ctx, c)
+	claims, err := listTyped(ctx, c, "", &bucketv1alpha1.ObjectBucketClaim{})
 	if err != nil {
 		return nil, err
 	}
@@ -180,27 +182,32 @@ func (in *Installation) readResources(ctx context.Context, c client.Client) erro
 		}
 	}
 
+	var err error
+	in.resources, err = listTyped(ctx, c, scope, kinds...)
+	return err
+}
+
+// listTyped returns the objects of some kinds in a namespace, or in all if it is "". A kind that is not served has none,
+// because an older Rook lacks some.
+func listTyped(ctx context.Context, c client.Client, namespace string, kinds ...client.Object) (all []client.Object, _ error) {
 	for _, kind := range kinds {
-		list, err := kube.Objects(ctx, c, c.Scheme(), kind, client.InNamespace(scope))
-		if err != nil && !meta.IsNoMatchError(err) { // an older Rook lacks some kinds
-			return fmt.Errorf("listing %s: %w", kit.KindOf(kind), err)
+		list, err := kube.Objects(ctx, c, c.Scheme(), kind, client.InNamespace(namespace))
+		if err != nil && !meta.IsNoMatchError(err) {
+			return nil, fmt.Errorf("listing %s in namespace %s: %w", kit.KindOf(kind), cmp.Or(namespace, "*"), err)
 		}
-		in.resources = append(in.resources, list...)
+		all = append(all, list...)
 	}
-	return nil
+	return all, nil
 }
 
 // readNamespace adds the built-in objects of a namespace to in.objects. Of the Secrets it reads only those that the checks need.
 func (in *Installation) readNamespace(ctx context.Context, c client.Client, namespace string) error {
-	for _, kind := range []client.Object{
-		&appsv1.Deployment{}, &appsv1.DaemonSet{}, &batchv1.Job{}, &corev1.Pod{}, &corev1.ConfigMap{}, &corev1.ServiceAccount{},
-	} {
-		list, err := kube.Objects(ctx, c, c.Scheme(), kind, client.InNamespace(namespace))
-		if err != nil {
-			return fmt.Errorf("listing %s in namespace %s: %w", kit.KindOf(kind), namespace, err)
-		}
-		in.objects = append(in.objects, list...)
+	builtIn, err := listTyped(ctx, c, namespace,
+		&appsv1.Deployment{}, &appsv1.DaemonSet{}, &batchv1.Job{}, &corev1.Pod{}, &corev1.ConfigMap{}, &corev1.ServiceAccount{})
+	if err != nil {
+		return err
 	}
+	in.objects = append(in.objects, builtIn...)
 
 	for _, name := range []string{identity.Secret, identity.OperatorCredentials, rotatorSecret} {
 		s, err := kube.Lookup[corev1.Secret](ctx, c, kit.Key{Namespace: namespace, Name: name})

@@ -2,22 +2,17 @@ package migrate
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
@@ -102,15 +97,6 @@ func (in *Installation) checkKubernetes(f *findings) {
 	if newest != nil && newest.LessThan(version.MustParseGeneric(oldestKubernetes)) {
 		f.block(in.operators[0].Object, "the nodes run Kubernetes %s; upgrade to %s or newer first, which needs Rook 1.16 or newer", newest, oldestKubernetes)
 	}
-}
-
-// readBucketClaims returns the bucket claims of all namespaces.
-func readBucketClaims(ctx context.Context, c client.Client) ([]client.Object, error) {
-	claims, err := kube.Objects(ctx, c, c.Scheme(), &bucketv1alpha1.ObjectBucketClaim{})
-	if err != nil && !meta.IsNoMatchError(err) {
-		return nil, fmt.Errorf("listing ObjectBucketClaims: %w", err)
-	}
-	return claims, nil
 }
 
 // checkBucketClaims finds the keys that Rook's bucket claims may no longer use. Tenants write claims, so none blocks.

@@ -121,17 +121,12 @@ func (r ValuesReport) Render(out io.Writer) error {
 
 // fold joins the findings that have the same message. name describes their objects.
 func fold(list findings, name func(objects []string) string) (folded findings) {
-	var messages []string
-	objects := map[string][]string{}
-	for _, f := range list {
-		if objects[f.Message] == nil {
-			messages = append(messages, f.Message)
+	for _, same := range plugin.Group(list, func(i int) string { return list[i].Message }) {
+		var objects []string
+		for _, f := range same {
+			objects = append(objects, f.Object)
 		}
-		objects[f.Message] = append(objects[f.Message], f.Object)
-	}
-
-	for _, message := range messages {
-		folded = append(folded, Finding{Object: name(objects[message]), Message: message})
+		folded = append(folded, Finding{Object: name(objects), Message: same[0].Message})
 	}
 	return folded
 }

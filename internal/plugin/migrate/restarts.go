@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -150,10 +151,7 @@ func (in *Installation) compareWorkload(r *Report, workload client.Object, selec
 
 // running returns a Driver with its defaults, its images and its workloads.
 func (in *Installation) running(d *csiv1.Driver) former.Running {
-	var defaults *csiv1.DriverSpec
-	if config := in.objectNamed[*csiv1.OperatorConfig](in.namespace, csiv1.OperatorConfigDefaultName); config != nil {
-		defaults = config.Spec.DriverSpecDefaults
-	}
+	defaults := in.driverDefaults()
 
 	var images []map[string]string
 	if defaults != nil && defaults.ImageSet != nil {
@@ -181,4 +179,10 @@ func (in *Installation) driverInput(d *csiv1.Driver) layout.Input {
 		Name: d.Name, Namespace: d.Namespace, Spec: layout.Merge(kept.Driver.Spec, running.Defaults), Images: running.Images,
 		OperatorImage: "castellan", // only init containers use it, and they are not compared
 	}
+}
+
+// driverDefaults returns the defaults of the OperatorConfig, or nil.
+func (in *Installation) driverDefaults() *csiv1.DriverSpec {
+	config := in.objectNamed[*csiv1.OperatorConfig](in.namespace, csiv1.OperatorConfigDefaultName)
+	return ptr.Deref(config, csiv1.OperatorConfig{}).Spec.DriverSpecDefaults
 }

@@ -189,18 +189,7 @@ func shortened(lines []string, sortOf func(i int) string) (out []string) {
 		return lines
 	}
 
-	var sorts []string
-	alike := map[string][]string{}
-	for i, line := range lines {
-		sort := sortOf(i)
-		alike[sort] = append(alike[sort], line)
-		if len(alike[sort]) == 1 {
-			sorts = append(sorts, sort)
-		}
-	}
-
-	for _, sort := range sorts {
-		list := alike[sort]
+	for _, list := range plugin.Group(lines, sortOf) {
 		if more := len(list) - examples; more > 1 {
 			list = append(list[:examples], fmt.Sprintf("and %d more like these (-o json lists all)", more))
 		}
@@ -211,18 +200,14 @@ func shortened(lines []string, sortOf func(i int) string) (out []string) {
 
 // grouped joins writes such as "create Service a" and "create Service b" into one line per verb and kind.
 func grouped(writes []string) (lines []string) {
-	names := map[string][]string{}
-	for _, write := range writes {
-		nameAt := strings.LastIndexByte(write, ' ') + 1
-		verbAndKind, name := write[:nameAt], write[nameAt:]
-		if names[verbAndKind] == nil {
-			lines = append(lines, verbAndKind)
+	verbAndKind := func(write string) string { return write[:strings.LastIndexByte(write, ' ')+1] }
+	for _, alike := range plugin.Group(writes, func(i int) string { return verbAndKind(writes[i]) }) {
+		prefix := verbAndKind(alike[0])
+		var names []string
+		for _, write := range alike {
+			names = append(names, strings.TrimPrefix(write, prefix))
 		}
-		names[verbAndKind] = append(names[verbAndKind], name)
-	}
-
-	for i, prefix := range lines {
-		lines[i] += kit.Few(names[prefix])
+		lines = append(lines, prefix+kit.Few(names))
 	}
 	return lines
 }
