@@ -114,3 +114,12 @@ func UndoDeletion(obj Object, kind schema.GroupVersionKind, remedy advice.Remedy
 	}
 	return advice.Do("if the deletion was a mistake, undo it").Plugin(obj.GetNamespace(), "restore-deleted").Otherwise(remedy)
 }
+
+// KeptBy returns the blockers with another step that keeps their data.
+func (b Blockers) KeptBy(keep advice.Text) Blockers {
+	b = slices.Clone(b)
+	for i := range b {
+		b[i].Keep = keep
+	}
+	return b
+}

@@ -77,3 +77,9 @@ func (e *ImmutableError) Error() string {
 
 // Unwrap returns the API server's error.
 func (e *ImmutableError) Unwrap() error { return e.Err }
+
+// WaitsFor reports whether err is a WaitError with this reason.
+func WaitsFor(err error, reason string) bool {
+	waiting, ok := errors.AsType[*WaitError](err)
+	return ok && waiting.Wait.Reason == reason
+}

@@ -223,3 +223,12 @@ func Objects(ctx context.Context, r client.Reader, scheme *runtime.Scheme, like 
 	})
 	return objs, err
 }
+
+// IgnoreUninstalled returns nil if err says that the API server lacks the kind, which then has no objects. It returns any
+// other error as it is.
+func IgnoreUninstalled(err error) error {
+	if meta.IsNoMatchError(err) {
+		return nil
+	}
+	return err
+}

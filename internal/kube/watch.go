@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -65,10 +64,12 @@ func ToAll(list client.ObjectList) MapFunc {
 // KeysIn returns the keys of all objects of a kind in namespace ("" for all), for map functions
 // that target another namespace than the object's. list is an empty list of the kind.
 func KeysIn(ctx context.Context, cache client.Reader, list client.ObjectList, namespace string) []types.NamespacedName {
-	fresh, ok := list.DeepCopyObject().(client.ObjectList)
-	if !ok {
-		return nil
-	}
+	return KeysWhere(ctx, cache, list, namespace, func(client.Object) bool { return true })
+}
+
+// KeysWhere is KeysIn for the objects that match. They are shared with the cache, so match must not modify them.
+func KeysWhere[T client.Object](ctx context.Context, cache client.Reader, list client.ObjectList, namespace string, match func(T) bool) []types.NamespacedName {
+	fresh := list.DeepCopyObject().(client.ObjectList)
 	if err := cache.List(ctx, fresh, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil {
 		// The cache fails only before it has synced, and the initial sync enqueues every object
 		// anyway.
@@ -78,8 +79,8 @@ func KeysIn(ctx context.Context, cache client.Reader, list client.ObjectList, na
 
 	var keys []types.NamespacedName
 	_ = meta.EachListItem(fresh, func(o runtime.Object) error {
-		if m, ok := o.(metav1.Object); ok {
-			keys = append(keys, types.NamespacedName{Namespace: m.GetNamespace(), Name: m.GetName()})
+		if obj := o.(T); match(obj) {
+			keys = append(keys, client.ObjectKeyFromObject(obj))
 		}
 		return nil
 	})
@@ -141,6 +142,11 @@ func SpecChanged() predicate.Predicate {
 			!maps.Equal(before.GetAnnotations(), after.GetAnnotations()) ||
 			!slices.Equal(before.GetFinalizers(), after.GetFinalizers())
 	}}
+}
+
+// Updated accepts the updates of a T for which changed returns true, and all events that are not updates.
+func Updated[T client.Object](changed func(before, after T) bool) predicate.Predicate {
+	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return changed(e.ObjectOld.(T), e.ObjectNew.(T)) }}
 }
 
 // Gone accepts only delete events.
