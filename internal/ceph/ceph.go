@@ -13,7 +13,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sort"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 )
@@ -130,15 +131,9 @@ func (c Command) Wire() ([]byte, error) {
 // String is the command as a person would type it, without the input buffer
 // and with secrets redacted.
 func (c Command) String() string {
-	names := make([]string, 0, len(c.Args))
-	for k := range c.Args {
-		names = append(names, k)
-	}
-	sort.Strings(names)
-
 	var b strings.Builder
 	b.WriteString(c.Prefix)
-	for _, k := range names {
+	for _, k := range slices.Sorted(maps.Keys(c.Args)) {
 		fmt.Fprintf(&b, " %s=%v", k, c.Args[k])
 	}
 	if len(c.In) > 0 {

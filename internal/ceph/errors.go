@@ -1,6 +1,7 @@
 package ceph
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,10 +20,7 @@ type Error struct {
 
 // Error returns the command, Ceph's status message and the errno's name.
 func (e *Error) Error() string {
-	name := errnoName(e.Errno)
-	if name == "" {
-		name = fmt.Sprintf("errno %d", int(e.Errno))
-	}
+	name := cmp.Or(errnoName(e.Errno), fmt.Sprintf("errno %d", int(e.Errno)))
 	if e.Status == "" {
 		return fmt.Sprintf("ceph %s: %s", e.Prefix, name)
 	}
@@ -96,6 +94,14 @@ func Errno(err error) syscall.Errno {
 
 // NotFound reports whether Ceph itself returned ENOENT.
 func NotFound(err error) bool { return Errno(err) == syscall.ENOENT }
+
+// IgnoreNotFound returns nil if Ceph itself returned ENOENT, and otherwise err.
+func IgnoreNotFound(err error) error {
+	if NotFound(err) {
+		return nil
+	}
+	return err
+}
 
 // Again reports whether Ceph returned EAGAIN (peering, missing statistics).
 func Again(err error) bool { return Errno(err) == syscall.EAGAIN }

@@ -31,7 +31,7 @@ func Login(ctx context.Context, version, namespace string) (login remote.Login, 
 
 	// The reader finds the login and passes it to Dial, so this Dial function records it.
 	record := func(_ string, c conn.Config) ceph.Commander {
-		login = remote.Login{FSID: c.FSID, MonHost: c.MonHost, User: c.User, Key: c.Key, Options: c.Options}
+		login = remote.Login{FSID: c.FSID, MonHost: c.MonHost, User: c.User, Key: c.Key}
 		return conn.New().Cluster(namespace, c)
 	}
 	reader := access.Reader{Cache: live, Live: live, Dial: record}

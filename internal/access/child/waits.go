@@ -80,7 +80,7 @@ func RequireModules(cl *cephv1.CephCluster, have mgr.Modules, names ...string) (
 			plan.Await(Blocked(ReasonModule, "no mgr can run module "+name,
 				advice.Do("set spec.cephVersion.image of the CephCluster to an image that has it")))
 		default:
-			plan.Do = append(plan.Do, mgr.EnableModule(name, false))
+			plan.Do = append(plan.Do, mgr.EnableModule(name))
 			plan.Await(&kit.Wait{Reason: ReasonModule, Message: "enabling mgr module " + name, For: time.Second})
 		}
 	}

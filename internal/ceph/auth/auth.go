@@ -7,7 +7,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -33,14 +34,8 @@ type Caps map[string]string
 
 // Args formats the caps as Ceph expects: type, cap, type, cap, ..., sorted.
 func (c Caps) Args() []string {
-	types := make([]string, 0, len(c))
-	for t := range c {
-		types = append(types, t)
-	}
-	sort.Strings(types)
-
 	out := make([]string, 0, 2*len(c))
-	for _, t := range types {
+	for _, t := range slices.Sorted(maps.Keys(c)) {
 		out = append(out, t, c[t])
 	}
 	return out
@@ -170,4 +165,12 @@ func Rotate(entity, keyType string) ceph.Change {
 func StoreKey(osd string, key ceph.Secret) ceph.Change {
 	return ceph.Change{What: "storing the key of " + osd + " on its disk", To: ceph.Target(osd),
 		Command: ceph.Cmd("rotate-stored-key").WithIn([]byte(key.Reveal()))}
+}
+
+// Find returns the entity of this name, such as "client.admin".
+func Find(entities []Entity, name string) (Entity, bool) {
+	if i := slices.IndexFunc(entities, func(e Entity) bool { return e.Name == name }); i >= 0 {
+		return entities[i], true
+	}
+	return Entity{}, false
 }

@@ -5,6 +5,7 @@ package config
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -36,6 +37,14 @@ func (o Option) Who() string {
 		return o.Section
 	}
 	return o.Section + "/" + o.Mask
+}
+
+// Find returns the value that options have for exactly this target, which has the form of Option.Who.
+func Find(options []Option, who, name string) (value string, found bool) {
+	if i := slices.IndexFunc(options, func(o Option) bool { return o.Name == name && o.Who() == who }); i >= 0 {
+		return options[i].Value, true
+	}
+	return "", false
 }
 
 // Dump reads the whole database.

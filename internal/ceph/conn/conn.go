@@ -24,7 +24,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -74,8 +73,6 @@ type Config struct {
 	// User is a full entity name, e.g. "client.admin".
 	User string
 	Key  ceph.Secret
-	// Options are further options of Ceph, e.g. ms_client_mode.
-	Options map[string]string
 	// Store identifies the mons' store, and changes when they get a new one. The maps of a new store start again at
 	// epoch 1, so an existing connection would ignore them.
 	Store string
@@ -92,7 +89,7 @@ type Config struct {
 // Equal compares two configs, keys included.
 func (c Config) Equal(o Config) bool {
 	return c.FSID == o.FSID && c.Store == o.Store && c.MonHost == o.MonHost && c.User == o.User &&
-		c.Key.Equal(o.Key) && maps.Equal(c.Options, o.Options) && c.Isolated == o.Isolated &&
+		c.Key.Equal(o.Key) && c.Isolated == o.Isolated &&
 		c.ConnectTimeout == o.ConnectTimeout && c.OpTimeout == o.OpTimeout && c.ReloginAfter == o.ReloginAfter
 }
 
@@ -128,10 +125,7 @@ type Pool struct {
 
 // connectTimeout is how long connecting may take.
 func (c Config) connectTimeout() time.Duration {
-	if c.ConnectTimeout <= 0 {
-		return DefaultConnectTimeout
-	}
-	return c.ConnectTimeout
+	return cmp.Or(c.ConnectTimeout, DefaultConnectTimeout)
 }
 
 // New creates an empty pool.
@@ -155,14 +149,11 @@ func (p *Pool) Cluster(name string, cfg Config) *Cluster {
 		cluster.Close()
 	}
 
-	cluster := &Cluster{cfg: cfg, dial: p.dial, timeout: &p.timeout, mounting: make(chan struct{}, 2)}
+	cluster := &Cluster{cfg: cfg, dial: p.dial, timeout: &p.timeout, mounting: make(chan struct{}, 2), closed: p.closed}
 	if cfg.Isolated {
 		cluster.dial = whenReachable(new(isolator).dial)
 	}
 	cluster.shared = ceph.NewSharing(cluster)
-	if p.closed {
-		cluster.closed = true
-	}
 
 	p.clusters[name] = cluster
 	return cluster

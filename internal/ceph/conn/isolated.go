@@ -75,18 +75,17 @@ type response struct {
 // login is a Config in a form that gob can carry.
 type login struct {
 	FSID, MonHost, User, Key  string
-	Options                   map[string]string
 	ConnectTimeout, OpTimeout time.Duration
 	Isolated                  bool
 }
 
 func loginOf(c Config) login {
-	return login{c.FSID, c.MonHost, c.User, c.Key.Reveal(), c.Options, c.ConnectTimeout, c.OpTimeout, c.Isolated}
+	return login{c.FSID, c.MonHost, c.User, c.Key.Reveal(), c.ConnectTimeout, c.OpTimeout, c.Isolated}
 }
 
 func (l login) config() Config {
 	return Config{
-		FSID: l.FSID, MonHost: l.MonHost, User: l.User, Key: ceph.NewSecret(l.Key), Options: l.Options,
+		FSID: l.FSID, MonHost: l.MonHost, User: l.User, Key: ceph.NewSecret(l.Key),
 		ConnectTimeout: l.ConnectTimeout, OpTimeout: l.OpTimeout, Isolated: l.Isolated,
 	}
 }

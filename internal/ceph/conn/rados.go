@@ -3,6 +3,7 @@
 package conn
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -51,10 +52,7 @@ func connectRados(cfg Config, noOpTimeout bool, hunt, timeout time.Duration) (ha
 		return nil, fmt.Errorf("creating a librados handle for %s: %w", cfg.User, err)
 	}
 
-	opTimeout := cfg.OpTimeout
-	if opTimeout <= 0 {
-		opTimeout = DefaultOpTimeout
-	}
+	opTimeout := cmp.Or(cfg.OpTimeout, DefaultOpTimeout)
 	if noOpTimeout {
 		opTimeout = 0
 	}
@@ -80,9 +78,6 @@ func connectRados(cfg Config, noOpTimeout bool, hunt, timeout time.Duration) (ha
 		{"client_metadata", sessionTag + "=operator"},
 		// One messenger thread is enough for sequential commands.
 		{"ms_async_op_threads", "1"},
-	}
-	for name, value := range cfg.Options {
-		opts = append(opts, [2]string{name, value})
 	}
 
 	for _, option := range opts {
@@ -145,9 +140,6 @@ func (h radosHandle) command(to ceph.Target, wire, in []byte) ([]byte, string, s
 // splitErrno returns either the errno of a go-ceph error, as a positive number, or an error that has no errno. A
 // failure with an errno therefore comes with a nil error: the call has succeeded only if both results are zero.
 func splitErrno(err error) (syscall.Errno, error) {
-	if err == nil {
-		return 0, nil
-	}
 	if code, ok := errors.AsType[codedError](err); ok && code.ErrorCode() != 0 {
 		n := code.ErrorCode()
 		return syscall.Errno(max(n, -n)), nil

@@ -18,9 +18,6 @@ func (c *Cluster) Run(ctx context.Context, call tool.Call) (tool.Output, error) 
 	// Otherwise whoever can set a Ceph option, as any S3 gateway can, would choose a program to run or a file
 	// to write in the operator's pod.
 	args = append(args, "--crush-location-hook=", "--log-file=", "--admin-socket=")
-	for name, value := range c.cfg.Options {
-		args = append(args, "--"+name+"="+value)
-	}
 
 	call.Args = append(args, call.Args...)
 	call.Stdin = c.cfg.Key

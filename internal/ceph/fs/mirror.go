@@ -124,7 +124,7 @@ func (m Mirror) Directories(ctx context.Context, c ceph.Commander) ([]string, er
 // them, which the mgr creates before it enables mirroring. The result is sorted.
 func StoredDirectories(ctx context.Context, objects ceph.Objects, metadataPool string) ([]string, error) {
 	omap, err := objects.Omap(ctx, ceph.Object{Pool: metadataPool, Name: "cephfs_mirror"})
-	if err != nil && !ceph.NotFound(err) {
+	if ceph.IgnoreNotFound(err) != nil {
 		return nil, err
 	}
 

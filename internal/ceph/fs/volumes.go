@@ -51,10 +51,7 @@ func (g Group) change(what, prefix string, args ...any) ceph.Change {
 // Info reads the group. It returns nil if the group or the filesystem does not exist.
 func (g Group) Info(ctx context.Context, c ceph.Commander) (*GroupInfo, error) {
 	info, err := ceph.MgrJSON[*GroupInfo](ctx, c, ceph.Query("fs subvolumegroup info", g.args()...))
-	if ceph.NotFound(err) {
-		return nil, nil
-	}
-	return info, err
+	return info, ceph.IgnoreNotFound(err)
 }
 
 // Create creates the group. For an existing group it resets the owner and mode.

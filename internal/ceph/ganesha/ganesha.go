@@ -38,10 +38,7 @@ func (c Cluster) URL(name string) string { return "rados://" + Pool + "/" + stri
 // Read returns the content of an object, which is nil only if the object or the pool is absent.
 func (c Cluster) Read(ctx context.Context, objects ceph.Objects, name string) ([]byte, error) {
 	data, err := objects.ReadObject(ctx, c.Object(name), maxObjectSize)
-	if ceph.NotFound(err) {
-		return nil, nil
-	}
-	return data, err
+	return data, ceph.IgnoreNotFound(err)
 }
 
 // List returns the cluster's objects.
@@ -53,10 +50,7 @@ func (c Cluster) List(ctx context.Context, objects ceph.Objects) ([]ceph.Object,
 // list returns the objects of all clusters whose names start with prefix. A missing pool has none.
 func list(ctx context.Context, objects ceph.Objects, prefix string) ([]ceph.Object, error) {
 	all, err := objects.ListObjects(ctx, Pool, math.MaxInt, func(name string) bool { return !strings.HasPrefix(name, prefix) })
-	if ceph.NotFound(err) {
-		return nil, nil
-	}
-	return all, err
+	return all, ceph.IgnoreNotFound(err)
 }
 
 // Change is one idempotent mutation of an object: it writes Data, or removes the object. With a Key it
@@ -87,10 +81,7 @@ func (c Change) Do(ctx context.Context, commander ceph.Commander) (err error) {
 	}
 
 	// Removing what is absent counts as done.
-	if ceph.NotFound(err) {
-		return nil
-	}
-	return err
+	return ceph.IgnoreNotFound(err)
 }
 
 // Write replaces the content of an object.

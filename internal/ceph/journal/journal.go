@@ -109,7 +109,7 @@ func read(ctx context.Context, objects ceph.Objects, at Location, prefix, name s
 		return map[string][]byte{}, nil
 	}
 	keys, err := objects.Omap(ctx, object)
-	if err != nil && !ceph.NotFound(err) {
+	if ceph.IgnoreNotFound(err) != nil {
 		return nil, fmt.Errorf("reading journal entry %s in pool %s: %w", object.Name, at.Pool, err)
 	}
 	return keys, nil

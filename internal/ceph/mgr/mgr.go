@@ -83,12 +83,7 @@ type ModuleStatus struct {
 
 // On reports whether a module is enabled or always on.
 func (m Modules) On(name string) bool {
-	for _, list := range [][]string{m.AlwaysOn, m.Enabled} {
-		if slices.Contains(list, name) {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(m.AlwaysOn, name) || slices.Contains(m.Enabled, name)
 }
 
 // Modules reads which modules are on.
@@ -102,13 +97,9 @@ func RecentModules(ctx context.Context, r ceph.Recent) (Modules, error) {
 }
 
 // EnableModule enables a module; the active mgr restarts itself for it. It is idempotent. ENOENT:
-// no mgr knows it, unless forced; EINVAL or ENOENT: it cannot run.
-func EnableModule(name string, force bool) ceph.Change {
-	cmd := ceph.Cmd("mgr module enable", "module", name)
-	if force {
-		cmd.Args["force"] = true
-	}
-	return ceph.Change{What: "enabling mgr module " + name, Command: cmd}
+// no mgr knows it; EINVAL or ENOENT: it cannot run.
+func EnableModule(name string) ceph.Change {
+	return ceph.Change{What: "enabling mgr module " + name, Command: ceph.Cmd("mgr module enable", "module", name)}
 }
 
 // DisableModule disables a module. It is idempotent. EPERM: the module is always on.
@@ -154,10 +145,7 @@ const (
 // self-signed or user-provided.
 func (c Client) HasDashboardCertificate(ctx context.Context) (bool, error) {
 	err := ceph.Discard(c.c.Mon(ctx, ceph.Query("config-key exists", "key", DashboardCertificateKey)))
-	if ceph.NotFound(err) {
-		return false, nil
-	}
-	return err == nil, err
+	return err == nil, ceph.IgnoreNotFound(err)
 }
 
 // CreateDashboardCertificate creates a self-signed dashboard certificate.

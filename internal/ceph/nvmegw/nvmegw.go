@@ -67,15 +67,12 @@ func (g Group) Show(ctx context.Context, c ceph.Commander) (Map, error) {
 // none of them runs. The names are those of control/state.py in ceph-nvmeof.
 func (g Group) StoredNamespaces(ctx context.Context, objects ceph.Objects) (n int, err error) {
 	state, err := objects.Omap(ctx, ceph.Object{Pool: g.Pool, Name: "nvmeof." + g.Name + ".state"})
-	if ceph.NotFound(err) {
-		return 0, nil
-	}
 	for key := range state {
 		if strings.HasPrefix(key, "namespace_") {
 			n++
 		}
 	}
-	return n, err
+	return n, ceph.IgnoreNotFound(err)
 }
 
 // Register adds a gateway, or revives one that is Deleting. Ceph does not check that the pool exists.

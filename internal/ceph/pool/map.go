@@ -142,3 +142,13 @@ func (d Detail) Setting(key string) (value, unset string) {
 		return fmt.Sprint(option), unset
 	}
 }
+
+// NameOf returns the name of the pool with an ID.
+func (m Map) NameOf(id int) (name string, exists bool) {
+	for name := range m.Pools {
+		if m.Pools[name].ID == id {
+			return name, true
+		}
+	}
+	return "", false
+}

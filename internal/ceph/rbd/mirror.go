@@ -158,7 +158,7 @@ func RecentSite(ctx context.Context, r ceph.Recent) (Site, error) {
 		}
 
 		name, err := config.New(c).GetKey(ctx, "rbd/mirror/site_name")
-		if err != nil && !ceph.NotFound(err) {
+		if ceph.IgnoreNotFound(err) != nil {
 			return site, err
 		}
 		site.Name = cmp.Or(name.Reveal(), site.FSID)

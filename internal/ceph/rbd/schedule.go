@@ -78,7 +78,7 @@ func ShortestInterval(schedules map[Level][]Schedule, namespace, imageID string)
 func Schedules(ctx context.Context, objects ceph.Objects, pool string) (map[Level][]Schedule, error) {
 	at := ceph.Object{Pool: pool, Name: "rbd_mirror_snapshot_schedule"}
 	omap, err := objects.Omap(ctx, at)
-	if err != nil && !ceph.NotFound(err) {
+	if ceph.IgnoreNotFound(err) != nil {
 		return nil, err
 	}
 

@@ -38,10 +38,7 @@ func (l Location) Object(name string) ceph.Object {
 // Has reports whether an object exists. It reads the object, which must not exceed maxRootObject.
 func (l Location) Has(ctx context.Context, c ceph.Commander, name string) (bool, error) {
 	_, err := ceph.ObjectsOf(c).ReadObject(ctx, l.Object(name), maxRootObject)
-	if ceph.NotFound(err) {
-		return false, nil
-	}
-	return err == nil, err
+	return err == nil, ceph.IgnoreNotFound(err)
 }
 
 // Locations returns the sorted locations in a zone or a part of one.
@@ -93,19 +90,11 @@ func (r Remove) String() string { return fmt.Sprintf("deleting %d RADOS objects"
 
 // Do deletes the objects that still exist, in no particular order.
 func (r Remove) Do(ctx context.Context, c ceph.Commander) error {
-	objects, err := backend(c)
-	if err != nil {
-		return err
-	}
-
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(4)
 	for _, o := range r {
 		group.Go(func() error {
-			if err := objects.RemoveObject(ctx, o); !ceph.NotFound(err) {
-				return err
-			}
-			return nil
+			return ceph.IgnoreNotFound(ceph.ObjectsOf(c).RemoveObject(ctx, o))
 		})
 	}
 	return group.Wait()
@@ -155,7 +144,7 @@ func ReadRoot(ctx context.Context, commander ceph.Commander, realmID string) (ro
 			root.Pointers = append(root.Pointers, object)
 		case kind == "periods" || object.Name == "default.realm":
 			data, err := ceph.ObjectsOf(commander).ReadObject(ctx, object, maxRootObject)
-			if err != nil && !ceph.NotFound(err) {
+			if ceph.IgnoreNotFound(err) != nil {
 				return root, err
 			}
 			if !bytes.Contains(data, []byte(realmID)) {

@@ -171,7 +171,7 @@ func Version(ctx context.Context, c ceph.Commander) (string, error) {
 	hash := sha256.New()
 	for _, o := range objects {
 		data, err := ceph.ObjectsOf(c).ReadObject(ctx, o, maxRootObject)
-		if err != nil && !ceph.NotFound(err) {
+		if ceph.IgnoreNotFound(err) != nil {
 			return "", err
 		}
 		_, _ = fmt.Fprintf(hash, "%q %q", o.Name, data)

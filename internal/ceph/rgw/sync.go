@@ -67,10 +67,7 @@ func (s State) DataProgress(ctx context.Context, c ceph.Commander, local, source
 	return s.progress(ctx, local, source, url.Values{"type": {"data"}, "source-zone": {sourceID}}, func(ctx context.Context, shard int) (int, error) {
 		name := fmt.Sprintf("datalog.sync-status.shard.%s.%d.retry", sourceID, shard)
 		failed, err := ceph.ObjectsOf(c).Omap(ctx, Location(s.Zone.Text("log_pool")).Object(name))
-		if ceph.NotFound(err) {
-			return 0, nil
-		}
-		return len(failed), err
+		return len(failed), ceph.IgnoreNotFound(err)
 	})
 }
 
@@ -140,7 +137,7 @@ type LogHead []struct{ Marker string }
 
 // MetadataLog reads the head of a master zone's log for a period. It needs no gateway.
 func (s Site) MetadataLog(ctx context.Context, r tool.Runner, period Document) (head LogHead, err error) {
-	err = s.Command("mdlog status", "--period="+period.Text("id")).read(ctx, r, &head, 0, "")
+	err = s.Command("mdlog status", "--period="+period.Text("id")).query(ctx, r, &head)
 	if err == nil && len(head) == 0 {
 		err = fmt.Errorf("the metadata log of zone %s has no shards", s.Zone)
 	}
@@ -155,7 +152,7 @@ func (s Site) MetadataBehind(ctx context.Context, r tool.Runner, period Document
 	}
 	// Every shard counts as behind until its marker shows that it has reached the head.
 	behind := len(head)
-	err := s.Command("metadata sync status").read(ctx, r, &out, 0, "")
+	err := s.Command("metadata sync status").query(ctx, r, &out)
 	if err != nil {
 		return behind, err
 	}

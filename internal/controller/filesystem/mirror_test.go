@@ -238,7 +238,7 @@ func adoptMirror(t *testing.T, version string) {
 	})
 	former := acts{publish, childtest.Create(secretOf("b", peerB)), daemonRuns()}
 	for _, change := range []ceph.Change{
-		mgr.EnableModule(fs.MirrorModule, false), mgr.EnableModule(fs.ScheduleModule, false), mirror.Enable(), mirror.AddPeer(peerB), mirror.AddPeer(peerC),
+		mgr.EnableModule(fs.MirrorModule), mgr.EnableModule(fs.ScheduleModule), mirror.Enable(), mirror.AddPeer(peerB), mirror.AddPeer(peerC),
 		mirror.AddDirectory("/a"), mirror.AddDirectory("/b"), fs.Schedule{FS: "myfs", Path: "/a", Interval: "1h"}.Add(),
 		fs.Schedule{FS: "myfs", Path: "/a", Interval: "1w"}.Add(), fs.Retention{"d": 30}.Add("myfs", "/a"),
 	} {

@@ -227,7 +227,7 @@ func switchModules(observed Observed, want map[string]bool) (do []kit.Action, pr
 			if why := cannotRun(observed.Modules, name); why != "" {
 				problems = append(problems, moduleProblem("mgr module "+name+": "+why, "change "+fieldOf(name)+" or spec.cephVersion.image"))
 			} else if observed.Stat.Available {
-				do = append(do, cephmgr.EnableModule(name, false))
+				do = append(do, cephmgr.EnableModule(name))
 			}
 		}
 	}
@@ -341,12 +341,8 @@ func setByUser(spec *cephv1.ClusterSpec, option string) bool {
 func mgrValue(stored []config.Option, name string) string { return valueIn(stored, "mgr", name) }
 
 func valueIn(stored []config.Option, who, name string) string {
-	for _, o := range stored {
-		if o.Name == name && o.Who() == who {
-			return o.Value
-		}
-	}
-	return ""
+	value, _ := config.Find(stored, who, name)
+	return value
 }
 
 // Do implements kit.Doer. It carries out this package's two actions, Optional and AdminUser, and passes on all others.

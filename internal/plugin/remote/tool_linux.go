@@ -22,7 +22,6 @@ import (
 type Login struct {
 	FSID, MonHost, User string
 	Key                 ceph.Secret
-	Options             map[string]string
 }
 
 // RunTool is the pod's end of CallTool. It runs one of Tools, and sends its output and its exit code, which is 128 plus the
@@ -34,11 +33,7 @@ func RunTool(ctx context.Context, login Login, command []string, in io.Reader, o
 	}
 
 	// The tool reads this as descriptor 3, and the keyring as descriptor 4. Without the timeout it would wait five minutes for a quorum.
-	var conf strings.Builder
-	conf.WriteString(cephconf.Compose("", login.FSID, login.MonHost) + "keyring = /proc/self/fd/4\nclient_mount_timeout = 10\n")
-	for name, value := range login.Options {
-		conf.WriteString(name + " = " + value + "\n")
-	}
+	conf := cephconf.Compose("", login.FSID, login.MonHost) + "keyring = /proc/self/fd/4\nclient_mount_timeout = 10\n"
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -49,7 +44,7 @@ func RunTool(ctx context.Context, login Login, command []string, in io.Reader, o
 	cmd.Env = append(os.Environ(), "CEPH_CONF=/proc/self/fd/3", "CEPH_ARGS=--name "+login.User)
 
 	// The tool inherits these files as the descriptors 3 and 4, in this order.
-	for _, content := range []string{conf.String(), cephconf.Keyring(login.User, login.Key.Reveal())} {
+	for _, content := range []string{conf, cephconf.Keyring(login.User, login.Key.Reveal())} {
 		fd, err := unix.MemfdCreate("ceph", unix.MFD_CLOEXEC)
 		if err != nil {
 			return fmt.Errorf("creating a file in memory: %w", err)

@@ -86,16 +86,6 @@ func (s State) ReleasePool(name string) []kit.Action {
 	return []kit.Action{release}
 }
 
-// NameOf returns the name of the pool with an ID.
-func (s State) NameOf(id int) (name string, exists bool) {
-	for name := range s.Pools {
-		if s.Pools[name].ID == id {
-			return name, true
-		}
-	}
-	return "", false
-}
-
 // Evidence is what a resource itself knows of a pool. Unlike the operator's record, it outlasts the mons' store, and comes
 // with a resource that is adopted from Rook.
 type Evidence struct {

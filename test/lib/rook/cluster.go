@@ -154,7 +154,7 @@ func (b *Builder) mgrs() {
 	}
 	b.object("v1 Service rook-ceph-mgr", `spec: {selector: {app: rook-ceph-mgr, mgr_role: active, rook_cluster: $NS}, ports: [{name: http-metrics, port: 9283, targetPort: 9283, protocol: TCP}]}`)
 	b.Settle()
-	b.do(mgr.EnableModule("prometheus", false))
+	b.do(mgr.EnableModule("prometheus"))
 	if b.Cluster.Spec.Dashboard.Enabled {
 		b.dashboard()
 	}
@@ -176,7 +176,7 @@ func (b *Builder) dashboard() {
 	}
 	set("server_port", port)
 	set("PROMETHEUS_API_SSL_VERIFY", false)
-	b.do(mgr.EnableModule("dashboard", false))
+	b.do(mgr.EnableModule("dashboard"))
 	b.Settle()
 	b.do(mgr.CreateDashboardCertificate(), mgr.CreateDashboardUser("admin", "administrator", ceph.NewSecret("password")))
 	b.create("rook-ceph-dashboard-password", secret("password", "password"))

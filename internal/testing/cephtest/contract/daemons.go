@@ -108,8 +108,8 @@ func (s *suite) mgr(t *testing.T) {
 	if !slices.Contains(l.strings("always_on_modules"), "balancer") {
 		t.Error("the balancer is not always on")
 	}
-	s.apply(t, syscall.ENOENT, mgr.EnableModule("contract_none", false))
-	s.apply(t, 0, mgr.EnableModule("balancer", false))
+	s.apply(t, syscall.ENOENT, mgr.EnableModule("contract_none"))
+	s.apply(t, 0, mgr.EnableModule("balancer"))
 	s.apply(t, s.pick(syscall.EINVAL, syscall.EPERM), mgr.DisableModule("balancer"))
 	s.apply(t, 0, mgr.DisableModule("contract_none"))
 	s.read(t, ceph.ToMgr, ceph.Cmd("osd pool autoscale-status"))
@@ -141,7 +141,7 @@ func (s *suite) dashboard(t *testing.T) {
 	ctx, m, first, second := t.Context(), mgr.New(s.c), ceph.NewSecret("first"), ceph.NewSecret("second")
 	show := func() error { _, err := m.DashboardUser(ctx, name); return err }
 	prints(t, syscall.EOPNOTSUPP.Error())(ceph.Errno(show()), nil)
-	s.apply(t, 0, mgr.EnableModule("dashboard", false))
+	s.apply(t, 0, mgr.EnableModule("dashboard"))
 	s.eventually(t, "the dashboard answers", func() bool { return ceph.NotFound(show()) })
 	s.apply(t, syscall.ENOENT, mgr.SetDashboardPassword(name, first))
 	s.apply(t, 0, mgr.CreateDashboardUser(name, "administrator", first))

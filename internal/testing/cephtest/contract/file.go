@@ -29,7 +29,7 @@ func prints(t *testing.T, want string) func(any, error) {
 
 // useModule enables a mgr module and waits until it answers query.
 func (s *suite) useModule(t *testing.T, name string, query ceph.Command) {
-	s.apply(t, 0, mgr.EnableModule(name, false))
+	s.apply(t, 0, mgr.EnableModule(name))
 	s.eventually(t, name+" answers", func() bool { return ceph.Discard(s.c.Mgr(t.Context(), query)) == nil })
 }
 
