@@ -305,11 +305,8 @@ func (s State) key(id string) ceph.Secret {
 
 // keyInCeph returns the key of the Ceph user with the daemon's name, whoever created it, or the zero value.
 func (s State) keyInCeph(id string) ceph.Secret {
-	name := s.set.User(id).Entity
-	if i := slices.IndexFunc(s.keys.Entities, func(e auth.Entity) bool { return e.Name == name }); i >= 0 {
-		return s.keys.Entities[i].Key
-	}
-	return ceph.Secret{}
+	user, _ := auth.Find(s.keys.Entities, s.set.User(id).Entity)
+	return user.Key
 }
 
 // secret builds a daemon's keyring Secret.

@@ -1,6 +1,8 @@
 package podspec
 
 import (
+	"fmt"
+
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 )
@@ -58,7 +60,7 @@ func Env(cluster Cluster) []corev1.EnvVar {
 		// With the modes in the pod template, a change of them restarts the pod.
 		env = append(env, corev1.EnvVar{
 			Name:  "ROOK_MSGR2",
-			Value: "msgr2_" + formatBool(modes.Msgr2) + "_encryption_" + formatBool(modes.Encryption) + "_compression_" + formatBool(modes.Compression),
+			Value: fmt.Sprintf("msgr2_%t_encryption_%t_compression_%t", modes.Msgr2, modes.Encryption, modes.Compression),
 		})
 	}
 	return append(env, MonEnv()...)
@@ -67,16 +69,9 @@ func Env(cluster Cluster) []corev1.EnvVar {
 // MonEnv returns the environment variables with the mon endpoints.
 func MonEnv() []corev1.EnvVar {
 	return []corev1.EnvVar{
-		secretEnv("ROOK_CEPH_MON_HOST", "rook-ceph-config", "mon_host"),
-		secretEnv("ROOK_CEPH_MON_INITIAL_MEMBERS", "rook-ceph-config", "mon_initial_members"),
+		configEnv("ROOK_CEPH_MON_HOST", "mon_host"),
+		configEnv("ROOK_CEPH_MON_INITIAL_MEMBERS", "mon_initial_members"),
 	}
-}
-
-func formatBool(b bool) string {
-	if b {
-		return "true"
-	}
-	return "false"
 }
 
 // FieldEnv is a variable from a field of the pod.
@@ -91,9 +86,9 @@ func resourceEnv(name, res string) corev1.EnvVar {
 	}
 }
 
-func secretEnv(name, secret, key string) corev1.EnvVar {
+func configEnv(name, key string) corev1.EnvVar {
 	return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
-		Name: secret, Key: key,
+		Name: "rook-ceph-config", Key: key,
 	}}}
 }
 

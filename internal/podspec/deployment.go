@@ -165,12 +165,3 @@ func ChildOwners(kind string, child metav1.Object) []metav1.OwnerReference {
 		APIVersion: cephv1.SchemeGroupVersion.String(), Kind: kind, Name: child.GetName(), UID: child.GetUID(), Controller: new(true),
 	}}
 }
-
-// addAbsent copies the entries whose keys are not yet in to, so that a user's label cannot override one of the operator.
-func addAbsent(to map[string]string, from map[string]string) {
-	for k, v := range from {
-		if _, ours := to[k]; !ours {
-			to[k] = v
-		}
-	}
-}

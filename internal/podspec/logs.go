@@ -28,14 +28,9 @@ func addLogCollector(pod *corev1.PodSpec, cluster Cluster, daemon Daemon) {
 		args = append(args, "--max-size", strconv.FormatInt(size.Value(), 10))
 	}
 
-	security := DaemonSecurityContext(cluster)
-	if security.Privileged == nil || !*security.Privileged {
-		security.ReadOnlyRootFilesystem = new(true)
-	}
-
 	pod.Containers = append(pod.Containers, corev1.Container{
 		Name: "log-collector", Image: cluster.CephImage, ImagePullPolicy: cluster.PullPolicy, Command: []string{Bin}, Args: args,
-		Resources: cluster.LogCollector.Resources, SecurityContext: security,
+		Resources: cluster.LogCollector.Resources, SecurityContext: ConfinedSecurityContext(cluster),
 		VolumeMounts: []corev1.VolumeMount{
 			{Name: VolumeBin, MountPath: "/castellan", ReadOnly: true},
 			{Name: VolumeLog, MountPath: logDir},

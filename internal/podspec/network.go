@@ -113,10 +113,7 @@ func Attach(cluster Cluster, template *corev1.PodTemplateSpec, osd bool) netchec
 
 // NetworkCommand makes a container run `bin network verb`, followed by rest.
 func NetworkCommand(container *corev1.Container, bin, verb string, req netcheck.Request, rest ...string) {
-	text, err := json.Marshal(req)
-	if err != nil {
-		panic("encoding a network request: " + err.Error()) // plain values always encode
-	}
+	text, _ := json.Marshal(req) // plain values always encode
 	container.Command = append([]string{bin, "network", verb, string(text), "--"}, rest...)
 	container.Env = append(container.Env, FieldEnv(netcheck.PodIPsEnv, "status.podIPs"))
 }

@@ -1,10 +1,12 @@
 package podspec
 
 import (
+	"cmp"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
@@ -12,17 +14,11 @@ import (
 // Place applies a placement to a pod spec.
 func Place(pod *corev1.PodSpec, placement cephv1.Placement) {
 	if placement.NodeAffinity != nil || placement.PodAffinity != nil || placement.PodAntiAffinity != nil {
-		if pod.Affinity == nil {
-			pod.Affinity = &corev1.Affinity{}
-		}
-		if placement.NodeAffinity != nil {
-			pod.Affinity.NodeAffinity = placement.NodeAffinity.DeepCopy()
-		}
-		if placement.PodAffinity != nil {
-			pod.Affinity.PodAffinity = placement.PodAffinity.DeepCopy()
-		}
-		if placement.PodAntiAffinity != nil {
-			pod.Affinity.PodAntiAffinity = placement.PodAntiAffinity.DeepCopy()
+		own := ptr.Deref(pod.Affinity, corev1.Affinity{})
+		pod.Affinity = &corev1.Affinity{
+			NodeAffinity:    cmp.Or(placement.NodeAffinity.DeepCopy(), own.NodeAffinity),
+			PodAffinity:     cmp.Or(placement.PodAffinity.DeepCopy(), own.PodAffinity),
+			PodAntiAffinity: cmp.Or(placement.PodAntiAffinity.DeepCopy(), own.PodAntiAffinity),
 		}
 	}
 

@@ -89,8 +89,6 @@ type Daemon struct {
 	ID string
 	// Name of the Deployment, and of other objects of the daemon.
 	Name string
-	// Key selects placement, resources, labels, annotations and priority class.
-	Key cephv1.KeyType
 	// Keyring names the Secret with the daemon's key. A change of KeyringVersion restarts the pod; see KeyAnnotation.
 	Keyring, KeyringVersion string
 	// Data is where the daemon keeps its state; nil gives an emptyDir.
@@ -135,7 +133,10 @@ func Selector(c Cluster, d Daemon) map[string]string {
 
 // Labels of the daemon's pods.
 func Labels(cluster Cluster, daemon Daemon) map[string]string {
-	labels := Selector(cluster, daemon)
+	// The operator's labels are copied last, so that an extra label cannot override one of them.
+	labels := map[string]string{}
+	maps.Copy(labels, daemon.Labels)
+	maps.Copy(labels, Selector(cluster, daemon))
 	maps.Copy(labels, map[string]string{
 		"ceph_daemon_type":             daemon.Type.Label(),
 		"app.kubernetes.io/name":       "ceph-" + daemon.Type.Label(),
@@ -148,7 +149,6 @@ func Labels(cluster Cluster, daemon Daemon) map[string]string {
 	if cluster.OperatorNamespace != "" {
 		labels[names.OperatorNamespaceLabel] = cluster.OperatorNamespace
 	}
-	addAbsent(labels, daemon.Labels)
 	return labels
 }
 

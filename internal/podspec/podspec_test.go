@@ -54,7 +54,7 @@ func cluster() Cluster {
 
 func mgr() Daemon {
 	return Daemon{
-		Type: names.Mgr, ID: "a", Name: "rook-ceph-mgr-a", Key: cephv1.KeyMgr,
+		Type: names.Mgr, ID: "a", Name: "rook-ceph-mgr-a",
 		Keyring: "rook-ceph-mgr-a-keyring", KeyringVersion: "42",
 	}
 }

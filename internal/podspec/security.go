@@ -37,6 +37,15 @@ func DaemonSecurityContext(c Cluster) *corev1.SecurityContext {
 	return security
 }
 
+// ConfinedSecurityContext is DaemonSecurityContext for a container that writes only to its volumes.
+func ConfinedSecurityContext(c Cluster) *corev1.SecurityContext {
+	security := DaemonSecurityContext(c)
+	if !c.Privileged {
+		security.ReadOnlyRootFilesystem = new(true)
+	}
+	return security
+}
+
 // ChownSecurityContext runs as root with only the capabilities needed to chown directories to the
 // ceph user.
 func ChownSecurityContext(c Cluster) *corev1.SecurityContext {

@@ -44,8 +44,9 @@ func Template(labels map[string]string, pod corev1.PodSpec, user User) corev1.Po
 		completeContainer(&pod.Containers[i])
 	}
 
-	meta := metav1.ObjectMeta{Labels: maps.Clone(labels), Annotations: map[string]string{}}
-	addAbsent(meta.Labels, user.Labels)
+	meta := metav1.ObjectMeta{Labels: map[string]string{}, Annotations: map[string]string{}}
+	maps.Copy(meta.Labels, user.Labels)
+	maps.Copy(meta.Labels, labels) // a user's label cannot override one of the operator
 	maps.Copy(meta.Annotations, user.Annotations)
 	delete(meta.Annotations, KeyAnnotation) // only the operator may set it
 	return corev1.PodTemplateSpec{ObjectMeta: meta, Spec: pod}
@@ -102,9 +103,6 @@ func (u User) ChangedSince(c Cluster, live *batchv1.Job) bool {
 
 // hash returns the value of names.PodSettingsAnnotation: a hash of the user's pod settings and the images.
 func (u User) hash(c Cluster) string {
-	settings, err := json.Marshal([]any{u, c.CephImage, c.NodeImage})
-	if err != nil {
-		panic("encoding pod settings: " + err.Error()) // plain values always encode
-	}
+	settings, _ := json.Marshal([]any{u, c.CephImage, c.NodeImage}) // plain values always encode
 	return names.Hash(string(settings))
 }

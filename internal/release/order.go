@@ -8,9 +8,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// order returns a daemon type's upgrade rank. A type starts when all lower ranks are done. Ceph
+// Turn returns a daemon type's upgrade rank. A type starts when all lower ranks are done. Ceph
 // requires mons, then mgrs, then OSDs; the rest follow in any order.
-func order(t names.DaemonType) int {
+func Turn(t names.DaemonType) int {
 	core := names.CoreDaemons()
 	if i := slices.Index(core, t); i >= 0 {
 		return i
@@ -67,11 +67,7 @@ func (g Gate) Message(t names.DaemonType, target Version) string {
 // the other versions are unknown. OSDs are not required.
 func MayStart(t names.DaemonType, target Version, running Running) Gate {
 	var blockers []Blocker
-	for _, before := range names.CoreDaemons() {
-		if order(before) >= order(t) {
-			continue
-		}
-
+	for _, before := range names.CoreDaemons()[:Turn(t)] {
 		if running.Count(before) == 0 && before != names.OSD {
 			blockers = append(blockers, Blocker{Type: before})
 		}

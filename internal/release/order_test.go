@@ -142,7 +142,7 @@ func TestMayStartSafety(t *testing.T) {
 			want := true
 			for _, before := range types[:i] {
 				noOSDs := before == names.OSD && running.Count(names.OSD) == 0
-				want = want && (running.AllAt(before, tentacle) || noOSDs)
+				want = want && (allAt(running, before, tentacle) || noOSDs)
 			}
 			if open != want {
 				t.Fatalf("MayStart(%s) with %v = %v, want %v", typ, running, open, want)
@@ -151,12 +151,18 @@ func TestMayStartSafety(t *testing.T) {
 	}
 }
 
+// allAt reports whether there are daemons of a type and all of them run v.
+func allAt(r Running, t names.DaemonType, v Version) bool {
+	all := r.Versions(t)
+	return len(all) == 1 && all[0].Same(v)
+}
+
 // nextToUpgrade returns the first type, in upgrade order and then by name, with daemons that do not run target.
 func nextToUpgrade(target Version, running Running) (names.DaemonType, bool) {
 	byName := slices.Sorted(maps.Keys(running))
-	byOrder := func(a, b names.DaemonType) int { return order(a) - order(b) }
+	byOrder := func(a, b names.DaemonType) int { return Turn(a) - Turn(b) }
 	for _, t := range slices.SortedStableFunc(slices.Values(byName), byOrder) {
-		if !running.AllAt(t, target) {
+		if !allAt(running, t, target) {
 			return t, true
 		}
 	}
@@ -213,9 +219,6 @@ func TestRunningQueries(t *testing.T) {
 	}
 	if got := (Running{}).Oldest(); !got.IsZero() {
 		t.Errorf("Oldest without daemons = %v, want the zero Version", got)
-	}
-	if r.AllAt(names.OSD, squid) || !r.AllAt(names.Mon, tentacle) || r.AllAt(names.RGW, tentacle) {
-		t.Error("AllAt must be true only where there are daemons and all run the version")
 	}
 }
 

@@ -22,10 +22,7 @@ func RunningOf(versions map[string]map[string]int) Running {
 
 		byVersion := map[Version]int{}
 		for line, n := range counts {
-			v, err := Parse(line)
-			if err != nil {
-				v = Version{} // Ceph writes "unknown" for a daemon without metadata
-			}
+			v, _ := Parse(line) // Ceph writes "unknown" for a daemon without metadata, which gives the zero Version
 			byVersion[v] += n
 		}
 		running[names.DaemonType(t)] = byVersion
@@ -79,12 +76,6 @@ func (r Running) Newest(types ...names.DaemonType) Version {
 		return all[len(all)-1]
 	}
 	return Version{}
-}
-
-// AllAt reports whether there are daemons of a type and all of them run v.
-func (r Running) AllAt(t names.DaemonType, v Version) bool {
-	all := r.Versions(t)
-	return len(all) == 1 && all[0].Same(v)
 }
 
 // RequireOSDRelease returns the codename for "osd require-osd-release" once all running OSDs are on one major

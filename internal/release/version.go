@@ -107,19 +107,7 @@ func (v Version) String() string {
 // Codename returns the name of the release, as "osd require-osd-release" takes it; empty for one
 // that this operator does not know.
 func (v Version) Codename() string {
-	switch v.Major {
-	case 17:
-		return "quincy"
-	case 18:
-		return "reef"
-	case 19:
-		return "squid"
-	case 20:
-		return "tentacle"
-	case 21:
-		return "umbrella"
-	}
-	return ""
+	return map[int]string{17: "quincy", 18: "reef", 19: "squid", 20: "tentacle", 21: "umbrella"}[v.Major]
 }
 
 // Compare is negative when v is older than w, 0 when they are the same release

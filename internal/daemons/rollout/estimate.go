@@ -16,6 +16,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -53,13 +54,7 @@ func (s Stage) Compare(other Stage) int {
 }
 
 // Turn returns the stage's place in an upgrade, from 0. All types that come after the core types share the last place.
-func (s Stage) Turn() int {
-	core := names.CoreDaemons()
-	if i := slices.Index(core, s.Type); i >= 0 {
-		return i
-	}
-	return len(core)
-}
+func (s Stage) Turn() int { return release.Turn(s.Type) }
 
 // TimeLeft returns the duration of all stages. In an upgrade, each core type holds up all later ones.
 // Everything else runs side by side.

@@ -392,12 +392,9 @@ func (s *State) observeLaterBatch(ctx context.Context, group Group) error {
 	}
 
 	// The other groups in the namespace number their batches with the same label.
-	for i := range list.Items {
-		if s.has(func(m *member) bool { return m.Live != nil && m.Live.Name == list.Items[i].Name }) {
-			s.stale = true
-			break
-		}
-	}
+	s.stale = slices.ContainsFunc(list.Items, func(restarted appsv1.Deployment) bool {
+		return s.has(func(m *member) bool { return m.Live != nil && m.Live.Name == restarted.Name })
+	})
 	return nil
 }
 

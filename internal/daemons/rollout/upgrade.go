@@ -186,10 +186,7 @@ func (s *State) observeInherited(ctx context.Context, group Group) error {
 // observeOrder sets the gate order from the Deployments of the daemon types that come earlier in an upgrade. Ceph's versions
 // alone are not enough: they cannot tell two images of one release apart, and they omit a canary that never started.
 func (s *State) observeOrder(ctx context.Context, group Group) error {
-	for _, earlier := range names.CoreDaemons() {
-		if earlier == group.Type {
-			break
-		}
+	for _, earlier := range names.CoreDaemons()[:release.Turn(group.Type)] {
 		list, err := kube.List(ctx, group.Cache, &appsv1.DeploymentList{}, client.InNamespace(group.Cluster.Namespace), client.MatchingLabels{"app": earlier.App()})
 		if err != nil {
 			return err

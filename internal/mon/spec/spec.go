@@ -132,7 +132,7 @@ func CanaryName(id string) string { return Name(id) + "-canary" }
 // Daemon describes a mon for podspec.
 func Daemon(cluster podspec.Cluster, mon Mon) podspec.Daemon {
 	daemon := podspec.Daemon{
-		Type: names.Mon, ID: mon.ID, Name: Name(mon.ID), Key: cephv1.KeyMon, Keyring: identity.MonsKeyring, KeyringVersion: mon.KeyVersion,
+		Type: names.Mon, ID: mon.ID, Name: Name(mon.ID), Keyring: identity.MonsKeyring, KeyringVersion: mon.KeyVersion,
 	}
 
 	if mon.Claim != nil {

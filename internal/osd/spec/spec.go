@@ -226,7 +226,7 @@ type OSD struct {
 func Daemon(cluster podspec.Cluster, osd OSD) podspec.Daemon {
 	id := strconv.Itoa(osd.Record.ID)
 	daemon := podspec.Daemon{
-		Type: names.OSD, ID: id, Name: Name(osd.Record.ID), Key: cephv1.KeyOSD,
+		Type: names.OSD, ID: id, Name: Name(osd.Record.ID),
 		Data: &corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{
 			Path: fmt.Sprintf("%s/%s/%s_%s", cluster.DataDir, cluster.Namespace, cluster.FSID, osd.Record.UUID), Type: new(corev1.HostPathDirectoryOrCreate),
 		}},

@@ -43,7 +43,7 @@ func User(id string) cephx.User {
 // Daemon describes mgr id for podspec.
 func Daemon(id, keyVersion string) podspec.Daemon {
 	return podspec.Daemon{
-		Type: names.Mgr, ID: id, Name: Name(id), Key: cephv1.KeyMgr,
+		Type: names.Mgr, ID: id, Name: Name(id),
 		Keyring: Name(id) + "-keyring", KeyringVersion: keyVersion,
 	}
 }

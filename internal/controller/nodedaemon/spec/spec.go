@@ -5,6 +5,7 @@
 package spec
 
 import (
+	"slices"
 	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -12,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
@@ -81,9 +83,7 @@ func ExporterOf(monitoring *cephv1.MonitoringSpec, hostNetwork bool) Exporter {
 		if custom.StatsPeriodSeconds > 0 {
 			exporter.PeriodSeconds = custom.StatsPeriodSeconds
 		}
-		if custom.HostNetwork != nil {
-			exporter.HostNetwork = *custom.HostNetwork
-		}
+		exporter.HostNetwork = ptr.Deref(custom.HostNetwork, hostNetwork)
 	}
 	return exporter
 }
@@ -104,7 +104,6 @@ func CrashCollector(cluster podspec.Cluster, place Place, keyVersion string, use
 		Type:           names.CrashCollector,
 		ID:             "crash",
 		Name:           CrashName(place.Node),
-		Key:            cephv1.KeyCrashCollector,
 		KeyringVersion: keyVersion,
 		Stateless:      true,
 	}
@@ -119,7 +118,7 @@ func CrashCollector(cluster podspec.Cluster, place Place, keyVersion string, use
 			Args:            []string{"collect-crashes", "/var/lib/ceph/crash"},
 			Env:             env(cluster, "-m $(ROOK_CEPH_MON_HOST) -k "+crashKeyDir+"/keyring"),
 			Resources:       user.Resources,
-			SecurityContext: confinedSecurityContext(cluster),
+			SecurityContext: podspec.ConfinedSecurityContext(cluster),
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
 				{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
@@ -142,7 +141,6 @@ func CephExporter(cluster podspec.Cluster, exporter Exporter, place Place, keyVe
 		Type:           names.Exporter,
 		ID:             "exporter",
 		Name:           ExporterName(place.Node),
-		Key:            cephv1.KeyCephExporter,
 		KeyringVersion: keyVersion,
 		Stateless:      true,
 	}
@@ -171,7 +169,7 @@ func CephExporter(cluster podspec.Cluster, exporter Exporter, place Place, keyVe
 				{Name: "http-metrics", ContainerPort: exporter.Port, Protocol: corev1.ProtocolTCP},
 			},
 			Resources:       user.Resources,
-			SecurityContext: confinedSecurityContext(cluster),
+			SecurityContext: podspec.ConfinedSecurityContext(cluster),
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
 				// A read-only mount protects the directory but still allows connecting to sockets.
@@ -206,23 +204,11 @@ func deployment(cluster podspec.Cluster, daemon podspec.Daemon, place Place, pod
 	result := podspec.Deployment(cluster, daemon, pod, user)
 	result.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": daemon.Type.App(), corev1.LabelHostname: place.Host, NodeLabel: node}}
 
-	if result.Annotations == nil {
-		result.Annotations = map[string]string{}
-	}
-	result.Annotations[names.NodeAnnotation] = place.Node
+	metav1.SetMetaDataAnnotation(&result.ObjectMeta, names.NodeAnnotation, place.Node)
 	if place.IdleSince != "" {
 		result.Annotations[names.IdleSinceAnnotation] = place.IdleSince
 	}
 	return result
-}
-
-// confinedSecurityContext returns a restricted security context for the ceph user, who owns the directories.
-func confinedSecurityContext(c podspec.Cluster) *corev1.SecurityContext {
-	security := podspec.DaemonSecurityContext(c)
-	if security.Privileged == nil || !*security.Privileged {
-		security.ReadOnlyRootFilesystem = new(true)
-	}
-	return security
 }
 
 // env returns the environment of a node daemon. args becomes CEPH_ARGS, which Ceph's tools add to their command line.
@@ -248,23 +234,12 @@ func hostVolume(name, path string) corev1.Volume {
 // mergeTolerations merges tolerations without duplicates.
 func mergeTolerations(first, second []corev1.Toleration) []corev1.Toleration {
 	var merged []corev1.Toleration
-	for _, list := range [][]corev1.Toleration{first, second} {
-		for _, toleration := range list {
-			if !hasToleration(merged, toleration) {
-				merged = append(merged, toleration)
-			}
+	for _, toleration := range slices.Concat(first, second) {
+		if !slices.ContainsFunc(merged, func(other corev1.Toleration) bool { return other.MatchToleration(&toleration) }) {
+			merged = append(merged, toleration)
 		}
 	}
 	return merged
-}
-
-func hasToleration(list []corev1.Toleration, t corev1.Toleration) bool {
-	for _, x := range list {
-		if x.MatchToleration(&t) {
-			return true
-		}
-	}
-	return false
 }
 
 // CrashPruner builds the CronJob that deletes crash reports older than days.
@@ -281,7 +256,7 @@ func CrashPruner(cluster podspec.Cluster, days uint, user podspec.User) *batchv1
 			Args:            []string{"-n", CrashUser().Entity, "crash", "prune", strconv.FormatUint(uint64(days), 10)},
 			Env:             env(cluster, "-m $(ROOK_CEPH_MON_HOST) -k "+crashKeyDir+"/keyring"),
 			Resources:       user.Resources,
-			SecurityContext: confinedSecurityContext(cluster),
+			SecurityContext: podspec.ConfinedSecurityContext(cluster),
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
 				{Name: podspec.VolumeKeyring, MountPath: crashKeyDir, ReadOnly: true},
