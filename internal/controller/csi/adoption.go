@@ -36,7 +36,7 @@ func (s driverState) planAdoption(driver *csiv1.Driver) kit.Plan {
 // imageSetWarnings warns if the Driver uses an image set that the operator created at the migration. That set pins the
 // old versions, so the user would get no driver updates without knowing it.
 func imageSetWarnings(d *csiv1.Driver) []string {
-	if d.Spec.ImageSet == nil || !former.IsKeptImageSet(d.Spec.ImageSet.Name) {
+	if !former.IsKeptImageSet(imageSetName(&d.Spec)) {
 		return nil
 	}
 	return []string{"ConfigMap " + d.Spec.ImageSet.Name + " holds the images at their versions from before the migration: to get updates, " +

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -113,31 +112,22 @@ func fetchFiles(ctx context.Context, files *store.Store, key kit.Key) (*corev1.C
 func (w *configWriter) Observe(ctx context.Context, configMap *corev1.ConfigMap) (configState, error) {
 	var state configState
 	var err error
-	inNamespace := client.InNamespace(configMap.Namespace)
 	state.files, err = w.files.Files(ctx, configMap.Namespace)
 	if err != nil {
 		return state, err
 	}
 
-	profiles, err := kube.List(ctx, w.client, &csiv1.ClientProfileList{}, inNamespace)
-	if err != nil {
-		return state, err
-	}
-	connections, err := kube.List(ctx, w.client, &csiv1.CephConnectionList{}, inNamespace)
-	if err != nil {
-		return state, err
-	}
-	replications, err := kube.List(ctx, w.client, &csiv1.ClientProfileReplicationList{}, inNamespace)
-	if err != nil {
-		return state, err
-	}
-	drivers, err := kube.List(ctx, w.client, &csiv1.DriverList{}, inNamespace)
-	if err != nil {
-		return state, err
-	}
-	mappings, err := kube.List(ctx, w.client, &csiv1.ClientProfileMappingList{}, inNamespace)
-	if err != nil {
-		return state, err
+	var (
+		profiles     csiv1.ClientProfileList
+		connections  csiv1.CephConnectionList
+		replications csiv1.ClientProfileReplicationList
+		drivers      csiv1.DriverList
+		mappings     csiv1.ClientProfileMappingList
+	)
+	for _, list := range []client.ObjectList{&profiles, &connections, &replications, &drivers, &mappings} {
+		if _, err := kube.List(ctx, w.client, list, client.InNamespace(configMap.Namespace)); err != nil {
+			return state, err
+		}
 	}
 
 	state.namespace = plan.Namespace{Profiles: profiles.Items, Connections: connections.Items, Replications: replications.Items, Drivers: len(drivers.Items)}
@@ -337,7 +327,7 @@ func (w *configWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.A
 // waitIfTerminating converts the error of a write to a terminating namespace into a wait. It returns other errors
 // unchanged.
 func waitIfTerminating(err error) error {
-	if err != nil && (store.IsNamespaceTerminating(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)) {
+	if store.IsNamespaceTerminating(err) {
 		return kit.Waiting(kit.Wait{Reason: ReasonTerminating, Message: "the namespace is being deleted", For: time.Minute})
 	}
 	return err

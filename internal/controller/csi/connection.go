@@ -30,8 +30,8 @@ func connectionParts(env kit.Env, _ *store.Store, _ Options) (kit.Controller[*cs
 }
 
 func connectionOfProfile(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
-	profile, ok := obj.(*csiv1.ClientProfile)
-	if !ok || profile.Spec.CephConnectionRef.Name == "" {
+	profile := obj.(*csiv1.ClientProfile)
+	if profile.Spec.CephConnectionRef.Name == "" {
 		return nil
 	}
 	return []kit.Key{{Namespace: profile.Namespace, Name: profile.Spec.CephConnectionRef.Name}}
@@ -43,10 +43,7 @@ func (*connectionController) New() *csiv1.CephConnection { return &csiv1.CephCon
 // Observe implements kit.Controller.
 func (c *connectionController) Observe(ctx context.Context, obj *csiv1.CephConnection) (connectionState, error) {
 	list, err := kube.List(ctx, c.client, &csiv1.ClientProfileList{}, client.InNamespace(obj.Namespace), client.MatchingFields{store.IndexConnection: obj.Name})
-	if err != nil {
-		return connectionState{}, err
-	}
-	return connectionState{profiles: len(list.Items)}, nil
+	return connectionState{profiles: len(list.Items)}, err
 }
 
 // Plan implements kit.Controller.

@@ -126,61 +126,36 @@ func driverParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*
 // allDrivers maps anything to every Driver: the OperatorConfig, and the number of
 // nodes, concern them all.
 func allDrivers(ctx context.Context, cache client.Reader, _ client.Object) []kit.Key {
-	list, err := kube.List(ctx, cache, &csiv1.DriverList{})
-	if err != nil {
-		return nil // the cache has not synced yet; every Driver is reconciled once it has
-	}
-
-	var keys []kit.Key
-	for i := range list.Items {
-		keys = append(keys, client.ObjectKeyFromObject(&list.Items[i]))
-	}
-	return keys
+	return kube.KeysIn(ctx, cache, &csiv1.DriverList{}, "")
 }
 
 // driverOfCSIDriver maps a CSIDriver to the Drivers of its name: its owner, and any that wait for the name to be free.
 func driverOfCSIDriver(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	var keys []kit.Key
-	for _, key := range allDrivers(ctx, cache, obj) {
-		if key.Name == obj.GetName() {
-			keys = append(keys, key)
-		}
-	}
-	return keys
+	return kube.KeysWhere(ctx, cache, &csiv1.DriverList{}, "", func(driver *csiv1.Driver) bool { return driver.Name == obj.GetName() })
 }
 
 // driversOfConfigMap finds the Drivers whose images a ConfigMap holds.
 func driversOfConfigMap(ctx context.Context, cache client.Reader, cm *corev1.ConfigMap, opt Options) []kit.Key {
-	list, err := kube.List(ctx, cache, &csiv1.DriverList{})
-	if err != nil {
-		return nil
-	}
-
-	var keys []kit.Key
-	for i := range list.Items {
-		driver := &list.Items[i]
-		isOwnImageSet := driver.Namespace == cm.Namespace && driver.Spec.ImageSet != nil && driver.Spec.ImageSet.Name == cm.Name
+	return kube.KeysWhere(ctx, cache, &csiv1.DriverList{}, "", func(driver *csiv1.Driver) bool {
+		isOwnImageSet := driver.Namespace == cm.Namespace && imageSetName(&driver.Spec) == cm.Name
 		// The OperatorConfig's image set applies to every Driver.
-		if isOwnImageSet || (cm.Namespace == opt.OperatorNamespace && defaultImageSetName(ctx, cache, opt) == cm.Name) {
-			keys = append(keys, client.ObjectKeyFromObject(driver))
-		}
-	}
-	return keys
+		return isOwnImageSet || (cm.Namespace == opt.OperatorNamespace && defaultImageSetName(ctx, cache, opt) == cm.Name)
+	})
 }
 
 // defaultImageSetName returns the name of the OperatorConfig's default image set, or "" if that is unset or cannot be read.
 func defaultImageSetName(ctx context.Context, cache client.Reader, opt Options) string {
-	config := &csiv1.OperatorConfig{}
-	found, err := kube.Get(ctx, cache, opt.operatorConfig(), config)
-	if err != nil || !found {
-		return ""
-	}
+	var config csiv1.OperatorConfig
+	_, _ = kube.Get(ctx, cache, opt.operatorConfig(), &config)
+	return imageSetName(config.Spec.DriverSpecDefaults)
+}
 
-	defaults := config.Spec.DriverSpecDefaults
-	if defaults == nil || defaults.ImageSet == nil {
+// imageSetName returns the name of the ConfigMap in spec.imageSet, or "". spec may be nil.
+func imageSetName(spec *csiv1.DriverSpec) string {
+	if spec == nil || spec.ImageSet == nil {
 		return ""
 	}
-	return defaults.ImageSet.Name
+	return spec.ImageSet.Name
 }
 
 // nodeAddedOrRemoved matches node creation and deletion, but not heartbeats.

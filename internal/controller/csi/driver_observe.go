@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -84,8 +85,7 @@ func (c *driverController) observePods(ctx context.Context, driver *csiv1.Driver
 	ready := meta.FindStatusCondition(driver.Status.Conditions, names.ConditionReady)
 	wasFailing := ready != nil && ready.Reason == ReasonPodsFailing
 	stuck := func(current, reported *csiv1.PodCount) bool {
-		unchanged := current != nil && reported != nil && *current == *reported
-		return current != nil && !current.Complete() && (unchanged || wasFailing)
+		return current != nil && !current.Complete() && (ptr.Equal(current, reported) || wasFailing)
 	}
 
 	if stuck(countDeployment(state.deployment), driver.Status.ControllerPlugin) {
@@ -190,15 +190,10 @@ func endsSoon(pod *corev1.Pod, now time.Time) bool {
 }
 
 func (c *driverController) observeDefaults(ctx context.Context, _ *csiv1.Driver, state *driverState) error {
-	config := &csiv1.OperatorConfig{}
-	found, err := kube.Get(ctx, c.client, c.opt.operatorConfig(), config)
-	if err != nil {
-		return err
-	}
-	if found {
-		state.defaults = config.Spec.DriverSpecDefaults
-	}
-	return nil
+	var config csiv1.OperatorConfig
+	_, err := kube.Get(ctx, c.client, c.opt.operatorConfig(), &config)
+	state.defaults = config.Spec.DriverSpecDefaults
+	return err
 }
 
 // observeImages reads the OperatorConfig's image set and then the Driver's, which takes precedence.
@@ -277,11 +272,8 @@ func (c *driverController) observeObjects(ctx context.Context, driver *csiv1.Dri
 
 	// The other Driver may be gone, and its CSIDriver left behind.
 	found, err := kube.Get(ctx, c.live, types.NamespacedName{Namespace: namespace, Name: name}, &csiv1.Driver{})
-	if err != nil {
-		return err
-	}
 	if found {
 		state.otherOwner = namespace + "/" + name
 	}
-	return nil
+	return err
 }

@@ -124,9 +124,7 @@ func (*driverController) Plan(driver *csiv1.Driver, state driverState) kit.Plan 
 	}
 
 	for _, unwanted := range objects.Absent(input) {
-		if obj, ok := unwanted.(kit.Object); ok {
-			plan.Delete = append(plan.Delete, obj)
-		}
+		plan.Delete = append(plan.Delete, unwanted.(kit.Object))
 	}
 
 	if state.needsRecreatePatch(objects) {
@@ -156,10 +154,7 @@ func (s driverState) build(d *csiv1.Driver, in *layout.Input) (*layout.Objects, 
 	}
 
 	objects, err := layout.Build(*in)
-	if err != nil {
-		return nil, terminalIfFieldError(err)
-	}
-	return objects, nil
+	return objects, terminalIfFieldError(err)
 }
 
 func terminalIfFieldError(err error) error {

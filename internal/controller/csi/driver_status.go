@@ -6,6 +6,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -61,11 +62,7 @@ func countDeployment(d *appsv1.Deployment) *csiv1.PodCount {
 	if d == nil || d.Status.ObservedGeneration < d.Generation {
 		return nil
 	}
-	c := &csiv1.PodCount{Desired: 1, Updated: d.Status.UpdatedReplicas, Available: d.Status.AvailableReplicas}
-	if d.Spec.Replicas != nil {
-		c.Desired = *d.Spec.Replicas
-	}
-	return c
+	return &csiv1.PodCount{Desired: ptr.Deref(d.Spec.Replicas, 1), Updated: d.Status.UpdatedReplicas, Available: d.Status.AvailableReplicas}
 }
 
 // countDaemonSet is countDeployment for a DaemonSet. With the strategy OnDelete, all pods count as up to date, because

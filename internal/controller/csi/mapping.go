@@ -128,15 +128,14 @@ func (s mappingState) droppedPairs() []plan.Pair {
 }
 
 // desired returns the desired content of cluster-mapping.json, which includes the kept pairs.
-func (s mappingState) desired() (text string, contradictions []clusterconfig.Contradiction, err error) {
+func (s mappingState) desired() (text string, contradictions []clusterconfig.Contradiction) {
 	var kept []plan.Pair
 	for _, pair := range s.kept {
 		kept = append(kept, pair.Pair)
 	}
 
 	records, contradictions := clusterconfig.BuildMappings(s.mappings)
-	text, err = clusterconfig.EncodeMappings(plan.WithPairs(records, kept))
-	return text, contradictions, err
+	return clusterconfig.EncodeMappings(plan.WithPairs(records, kept)), contradictions
 }
 
 // writeMapping is the one action of mappingWriter.
@@ -158,10 +157,7 @@ func (*mappingWriter) Plan(cm *corev1.ConfigMap, state mappingState) kit.Plan {
 	if len(state.mappings) == 0 && !state.files.HasMapping {
 		return kit.Plan{}
 	}
-	text, _, err := state.desired()
-	if err != nil {
-		return kit.Plan{Err: err}
-	}
+	text, _ := state.desired()
 
 	var out kit.Plan
 	if len(state.kept) > 0 {
@@ -216,10 +212,7 @@ func (m *mappingReporter) Observe(ctx context.Context, obj *csiv1.ClientProfileM
 
 // Plan implements kit.Controller.
 func (*mappingReporter) Plan(obj *csiv1.ClientProfileMapping, state mappingState) kit.Plan {
-	text, contradictions, err := state.desired()
-	if err != nil {
-		return kit.Plan{Err: err}
-	}
+	text, contradictions := state.desired()
 
 	status := obj.DeepCopy()
 	plan := kit.Plan{Status: status, Conditions: []kit.Condition{consistencyCondition(obj.Name, contradictions)}}

@@ -1,6 +1,7 @@
 package csi
 
 import (
+	"cmp"
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
@@ -30,11 +31,7 @@ type Options struct {
 }
 
 func (o Options) operatorConfig() types.NamespacedName {
-	name := o.OperatorConfigName
-	if name == "" {
-		name = csiv1.OperatorConfigDefaultName
-	}
-	return types.NamespacedName{Namespace: o.OperatorNamespace, Name: name}
+	return types.NamespacedName{Namespace: o.OperatorNamespace, Name: cmp.Or(o.OperatorConfigName, csiv1.OperatorConfigDefaultName)}
 }
 
 // Definitions returns the controllers of this package. They need the indexes of store.AddIndexes.

@@ -80,22 +80,13 @@ func profileParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*c
 }
 
 func profilesOfConnection(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	list, err := kube.List(ctx, cache, &csiv1.ClientProfileList{}, client.InNamespace(obj.GetNamespace()),
-		client.MatchingFields{store.IndexConnection: obj.GetName()})
-	if err != nil {
-		return nil // the cache has not synced yet; every profile is reconciled once it has
-	}
-
-	var keys []kit.Key
-	for i := range list.Items {
-		keys = append(keys, client.ObjectKeyFromObject(&list.Items[i]))
-	}
-	return keys
+	uses := func(profile *csiv1.ClientProfile) bool { return profile.Spec.CephConnectionRef.Name == obj.GetName() }
+	return kube.KeysWhere(ctx, cache, &csiv1.ClientProfileList{}, obj.GetNamespace(), uses)
 }
 
 func profileOfReplication(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
-	r, ok := obj.(*csiv1.ClientProfileReplication)
-	if !ok || r.Spec.LocalClientProfile == "" {
+	r := obj.(*csiv1.ClientProfileReplication)
+	if r.Spec.LocalClientProfile == "" {
 		return nil
 	}
 	return []kit.Key{{Namespace: r.Namespace, Name: r.Spec.LocalClientProfile}}
@@ -132,13 +123,10 @@ func (c *profileController) Observe(ctx context.Context, profile *csiv1.ClientPr
 		return state, err
 	}
 
-	connection := &csiv1.CephConnection{}
-	found, err := kube.Get(ctx, c.client, types.NamespacedName{Namespace: profile.Namespace, Name: profile.Spec.CephConnectionRef.Name}, connection)
+	connection := types.NamespacedName{Namespace: profile.Namespace, Name: profile.Spec.CephConnectionRef.Name}
+	state.connection, err = kube.Lookup[csiv1.CephConnection](ctx, c.client, connection)
 	if err != nil {
 		return state, err
-	}
-	if found {
-		state.connection = connection
 	}
 
 	if !profile.DeletionTimestamp.IsZero() {

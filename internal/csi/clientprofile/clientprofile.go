@@ -7,6 +7,7 @@
 package clientprofile
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -14,6 +15,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -63,7 +65,7 @@ func Of(cl *cephv1.CephCluster, mons endpoints.List, drivers string) Cluster {
 // WithDefaults returns a shallow copy of cl that has the operator's kernel mount options, unless it has its own.
 func WithDefaults(cl *cephv1.CephCluster, kernelMountOptions string) *cephv1.CephCluster {
 	completed := *cl
-	completed.Spec.CSI.CephFS.KernelMountOptions = or(cl.Spec.CSI.CephFS.KernelMountOptions, kernelMountOptions)
+	completed.Spec.CSI.CephFS.KernelMountOptions = cmp.Or(cl.Spec.CSI.CephFS.KernelMountOptions, kernelMountOptions)
 	return &completed
 }
 
@@ -107,21 +109,15 @@ func RequiresMsgr2(spec *cephv1.ClusterSpec, mons endpoints.List) bool {
 func Kernel(spec *cephv1.ClusterSpec, mons endpoints.List) map[string]string {
 	const mode = "ms_mode"
 	options := Options(spec.CSI.CephFS.KernelMountOptions)
-	setMode := func(value string) {
-		if options == nil {
-			options = map[string]string{}
-		}
-		options[mode] = value
-	}
 
 	connections := spec.Network.Connections
 	encrypted := connections != nil && connections.Encryption != nil && connections.Encryption.Enabled
 	_, userChoseMode := options[mode]
 	switch {
 	case encrypted:
-		setMode("secure") // the daemons refuse any other mode, even one that the user chose
+		return labels.Merge(options, labels.Set{mode: "secure"}) // the daemons refuse any other mode, even one that the user chose
 	case !userChoseMode && RequiresMsgr2(spec, mons):
-		setMode("prefer-crc")
+		return labels.Merge(options, labels.Set{mode: "prefer-crc"})
 	}
 	return options
 }
@@ -142,11 +138,11 @@ func Monitors(list endpoints.List, msgr2 bool) []string {
 
 // defaultLabels are the node labels by which OSDs are placed in the CRUSH map.
 func defaultLabels() []string {
-	labels := []string{"kubernetes.io/hostname", "topology.kubernetes.io/region", "topology.kubernetes.io/zone"}
-	for _, level := range []string{"chassis", "rack", "row", "pdu", "pod", "room", "datacenter"} {
-		labels = append(labels, "topology.rook.io/"+level)
+	return []string{
+		"kubernetes.io/hostname", "topology.kubernetes.io/region", "topology.kubernetes.io/zone",
+		"topology.rook.io/chassis", "topology.rook.io/rack", "topology.rook.io/row", "topology.rook.io/pdu",
+		"topology.rook.io/pod", "topology.rook.io/room", "topology.rook.io/datacenter",
 	}
-	return labels
 }
 
 // ReadAffinity returns the labels that drivers use to find the nearest replica, or nil. Localized
@@ -219,7 +215,7 @@ func (c Cluster) Default() *csiv1.ClientProfile {
 func (c Cluster) RadosNamespace(id, namespace, provisioner, node string) *csiv1.ClientProfile {
 	p := c.profile(id)
 	p.Spec.Rbd = &csiv1.RbdConfigSpec{RadosNamespace: new(namespace), CephCsiSecrets: &csiv1.CephCsiSecretsSpec{
-		ControllerPublishSecret: c.secret(or(provisioner, SecretRBDProvisioner)), NodePublishSecret: c.secret(or(node, SecretRBDNode)),
+		ControllerPublishSecret: c.secret(cmp.Or(provisioner, SecretRBDProvisioner)), NodePublishSecret: c.secret(cmp.Or(node, SecretRBDNode)),
 	}}
 	return p
 }
@@ -230,18 +226,10 @@ func (c Cluster) SubVolumeGroup(id, group, radosNamespace, provisioner string) *
 	profile := c.profile(id)
 	profile.Spec.CephFs = &csiv1.CephFsConfigSpec{
 		SubVolumeGroup: group, KernelMountOptions: c.Kernel, FuseMountOptions: c.Fuse,
-		CephCsiSecrets: &csiv1.CephCsiSecretsSpec{ControllerPublishSecret: c.secret(or(provisioner, SecretCephFSProvisioner))},
+		CephCsiSecrets: &csiv1.CephCsiSecretsSpec{ControllerPublishSecret: c.secret(cmp.Or(provisioner, SecretCephFSProvisioner))},
 	}
 	if radosNamespace != "" {
 		profile.Spec.CephFs.RadosNamespace = new(radosNamespace)
 	}
 	return profile
-}
-
-// or returns a, or b if a is empty.
-func or(a, b string) string {
-	if a != "" {
-		return a
-	}
-	return b
 }

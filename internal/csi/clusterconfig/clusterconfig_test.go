@@ -301,10 +301,7 @@ func TestMappings(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			records, contradictions := clusterconfig.BuildMappings(tt.in)
-			got, err := clusterconfig.EncodeMappings(records)
-			if err != nil {
-				t.Fatal(err)
-			}
+			got := clusterconfig.EncodeMappings(records)
 			if d := cmp.Diff(tt.want, got); d != "" {
 				t.Errorf("file (-want +got):\n%s", d)
 			}

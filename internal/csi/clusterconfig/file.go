@@ -5,9 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // ErrBroken indicates that a file is not a valid JSON list. It must be fixed manually, because
@@ -57,16 +58,11 @@ func clusterIDOf(raw json.RawMessage) string {
 
 // String formats the file. A record that was not changed keeps the bytes that were read.
 func (f File) String() string {
-	var b bytes.Buffer
-	b.WriteByte('[')
-	for i, e := range f.entries {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		b.Write(e.raw)
+	var records []string
+	for _, e := range f.entries {
+		records = append(records, string(e.raw))
 	}
-	b.WriteByte(']')
-	return b.String()
+	return "[" + strings.Join(records, ",") + "]"
 }
 
 // IDs returns the cluster ids in the order of the file.
@@ -99,28 +95,20 @@ func (f File) Get(id string) (r Record, ok bool, err error) {
 // Differing returns the cluster ids whose records are not the same, byte for byte, in two files:
 // changed, added or removed ones.
 func Differing(before, after File) []string {
-	previous := make(map[string]json.RawMessage, len(before.entries))
-	for _, e := range before.entries {
-		if _, twice := previous[e.id]; !twice && e.id != "" {
-			previous[e.id] = e.raw
-		}
-	}
+	previous := before.byID()
+	current := after.byID()
+	all := sets.List(sets.KeySet(previous).Union(sets.KeySet(current)))
+	return slices.DeleteFunc(all, func(id string) bool { return bytes.Equal(previous[id], current[id]) })
+}
 
-	var ids []string
-	seen := make(map[string]bool, len(after.entries))
-	for _, e := range after.entries {
-		if e.id == "" || seen[e.id] {
-			continue
-		}
-		seen[e.id] = true
-		if !bytes.Equal(previous[e.id], e.raw) {
-			ids = append(ids, e.id)
-		}
-		delete(previous, e.id)
+// byID returns the record that drivers use for each cluster id, which is the first.
+func (f File) byID() map[string]json.RawMessage {
+	records := map[string]json.RawMessage{}
+	for _, e := range slices.Backward(f.entries) {
+		records[e.id] = e.raw
 	}
-
-	// The records that are left in previous were removed.
-	return slices.AppendSeq(ids, maps.Keys(previous))
+	delete(records, "")
+	return records
 }
 
 // Set puts a record in place of the one with the same cluster id, or at the end.
@@ -130,10 +118,7 @@ func (f *File) Set(record Record) error {
 	if record.ClusterID == "" {
 		return fmt.Errorf("writing a record to %s: it has no cluster id", ConfigKey)
 	}
-	raw, err := record.encode()
-	if err != nil {
-		return fmt.Errorf("encoding the record of cluster %q: %w", record.ClusterID, err)
-	}
+	raw := record.encode()
 
 	i := f.index(record.ClusterID)
 	if i < 0 {
@@ -145,11 +130,7 @@ func (f *File) Set(record Record) error {
 	if bytes.Equal(raw, f.entries[i].raw) && !slices.ContainsFunc(f.entries[i+1:], sameCluster) {
 		return nil
 	}
-	raw, err = merge(f.entries[i].raw, raw, managedKeys())
-	if err != nil {
-		return fmt.Errorf("merging the record of cluster %q: %w", record.ClusterID, err)
-	}
-	f.entries[i].raw = raw
+	f.entries[i].raw = merge(f.entries[i].raw, raw, managedKeys())
 
 	// Drop the later records with the same cluster id.
 	tail := slices.DeleteFunc(slices.Clone(f.entries[i+1:]), sameCluster)
@@ -187,17 +168,13 @@ func (f File) Holds(record Record) bool {
 		return false
 	}
 
-	raw, err := record.encode()
-	if err != nil {
-		return false
-	}
+	raw := record.encode()
 	if bytes.Equal(raw, f.entries[i].raw) {
 		return true
 	}
 
 	// The stored record may differ only by keys of others, which Set would keep.
-	merged, err := merge(f.entries[i].raw, raw, managedKeys())
-	return err == nil && bytes.Equal(merged, f.entries[i].raw)
+	return bytes.Equal(merge(f.entries[i].raw, raw, managedKeys()), f.entries[i].raw)
 }
 
 // Clone returns a copy that can be changed on its own.

@@ -103,15 +103,9 @@ func findContradictions(profiles profilePair, earlier []declaredPair, next decla
 }
 
 // EncodeMappings writes cluster-mapping.json. No mapping at all is "[]".
-func EncodeMappings(records []Mapping) (string, error) {
-	if records == nil {
-		records = []Mapping{}
-	}
-	raw, err := json.Marshal(records)
-	if err != nil {
-		return "", fmt.Errorf("encoding %s: %w", MappingKey, err)
-	}
-	return string(raw), nil
+func EncodeMappings(records []Mapping) string {
+	raw, _ := json.Marshal(append([]Mapping{}, records...)) // strings always encode
+	return string(raw)
 }
 
 // ParseMappings parses cluster-mapping.json. Empty text is no mapping.

@@ -3,12 +3,11 @@ package clusterconfig
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"strings"
 )
 
 // This file merges a new record into a stored one. It works on raw JSON, so that the keys which others have added keep
-// their bytes and their order.
+// their bytes and their order. All of that JSON has been parsed or encoded before, so it is valid.
 
 // member is one key of a JSON object, in the order in which it appears.
 type member struct {
@@ -16,50 +15,30 @@ type member struct {
 	raw json.RawMessage
 }
 
-// parseObject returns the members of a JSON object in order. ok is false if raw is valid JSON but not an object.
-func parseObject(raw json.RawMessage) (list []member, ok bool, err error) {
+// parseObject returns the members of a JSON object in order. ok is false if raw is not an object.
+func parseObject(raw json.RawMessage) (list []member, ok bool) {
 	dec := json.NewDecoder(bytes.NewReader(raw))
-	start, err := dec.Token()
-	if err != nil {
-		return nil, false, fmt.Errorf("reading a JSON object: %w", err)
-	}
-	if start != json.Delim('{') {
-		return nil, false, nil
+	if start, _ := dec.Token(); start != json.Delim('{') {
+		return nil, false
 	}
 
 	for dec.More() {
-		key, err := dec.Token()
-		if err != nil {
-			return nil, false, fmt.Errorf("reading a key of a JSON object: %w", err)
-		}
-		var value json.RawMessage
-		if err := dec.Decode(&value); err != nil {
-			return nil, false, fmt.Errorf("reading the value of key %v: %w", key, err)
-		}
-		name, _ := key.(string)
-		list = append(list, member{name, value})
+		key, _ := dec.Token()
+		next := member{key: key.(string)}
+		_ = dec.Decode(&next.raw)
+		list = append(list, next)
 	}
-	return list, true, nil
+	return list, true
 }
 
 // encodeObject writes members as a JSON object.
-func encodeObject(list []member) (json.RawMessage, error) {
-	var b bytes.Buffer
-	b.WriteByte('{')
-	for i, m := range list {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		key, err := json.Marshal(m.key)
-		if err != nil {
-			return nil, fmt.Errorf("encoding a key: %w", err)
-		}
-		b.Write(key)
-		b.WriteByte(':')
-		b.Write(m.raw)
+func encodeObject(list []member) json.RawMessage {
+	var members []string
+	for _, m := range list {
+		key, _ := json.Marshal(m.key)
+		members = append(members, string(key)+":"+string(m.raw))
 	}
-	b.WriteByte('}')
-	return b.Bytes(), nil
+	return json.RawMessage("{" + strings.Join(members, ",") + "}")
 }
 
 // keys is a tree of the keys that this package writes. Keys outside of it belong
@@ -93,17 +72,11 @@ func managedKeys() keys {
 }
 
 // merge returns fresh followed by the unmanaged keys of old, in their original order.
-func merge(old, fresh json.RawMessage, ours keys) (json.RawMessage, error) {
-	oldMembers, oldIsObject, err := parseObject(old)
-	if err != nil {
-		return nil, err
-	}
-	merged, freshIsObject, err := parseObject(fresh)
-	if err != nil {
-		return nil, err
-	}
+func merge(old, fresh json.RawMessage, ours keys) json.RawMessage {
+	oldMembers, oldIsObject := parseObject(old)
+	merged, freshIsObject := parseObject(fresh)
 	if !oldIsObject || !freshIsObject {
-		return fresh, nil
+		return fresh
 	}
 
 	indexOf := make(map[string]int, len(merged))
@@ -117,10 +90,7 @@ func merge(old, fresh json.RawMessage, ours keys) (json.RawMessage, error) {
 		switch {
 		case inFresh && children != nil:
 			// A nested object, such as "rbd", may have keys of others too.
-			merged[i].raw, err = merge(m.raw, merged[i].raw, children)
-			if err != nil {
-				return nil, err
-			}
+			merged[i].raw = merge(m.raw, merged[i].raw, children)
 		case !inFresh && !isManaged:
 			// A key of others is kept. A managed key that fresh lacks is dropped.
 			indexOf[strings.ToLower(m.key)] = len(merged)

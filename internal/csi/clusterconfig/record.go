@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 )
@@ -72,6 +73,11 @@ type ReplicationDestination struct {
 	RBD             *RBDDestination `json:"rbd,omitempty"`
 }
 
+// Pools returns the remote pool of each mapped pool, by the local name.
+func (d ReplicationDestination) Pools() map[string]RemotePool {
+	return ptr.Deref(d.RBD, RBDDestination{}).RemotePoolMapping
+}
+
 // RBDDestination holds the remote pool of each local pool, by the local name.
 type RBDDestination struct {
 	RemotePoolMapping map[string]RemotePool `json:"remotePoolMapping,omitempty"`
@@ -86,34 +92,29 @@ type RemotePool struct {
 // Build creates the record of a profile. replication is the one that is in effect for the profile,
 // or nil.
 func Build(profile *csiv1.ClientProfile, connection *csiv1.CephConnection, replication *csiv1.ClientProfileReplication) Record {
-	record := Record{ClusterID: profile.Name, Monitors: slices.Clone(connection.Spec.Monitors)}
-	if record.Monitors == nil {
-		record.Monitors = []string{}
-	}
+	record := Record{ClusterID: profile.Name, Monitors: append([]string{}, connection.Spec.Monitors...)} // never null
 
 	if fs := profile.Spec.CephFs; fs != nil {
 		record.CephFS = CephFS{
 			SubvolumeGroup:             fs.SubVolumeGroup,
 			KernelMountOptions:         cmp.Or(MountOptions(fs.KernelMountOptions), MountOptions(connection.Spec.KernelMountOptions)),
 			FuseMountOptions:           cmp.Or(MountOptions(fs.FuseMountOptions), MountOptions(connection.Spec.FuseMountOptions)),
-			RadosNamespace:             deref(fs.RadosNamespace),
+			RadosNamespace:             ptr.Deref(fs.RadosNamespace, ""),
 			ControllerPublishSecretRef: controllerSecret(fs.CephCsiSecrets),
 		}
 	}
 	if rbd := profile.Spec.Rbd; rbd != nil {
 		record.RBD = RBD{
-			RadosNamespace:             deref(rbd.RadosNamespace),
+			RadosNamespace:             ptr.Deref(rbd.RadosNamespace, ""),
 			MirrorCount:                connection.Spec.RbdMirrorDaemonCount,
 			MirrorDaemonCount:          connection.Spec.RbdMirrorDaemonCount,
 			ControllerPublishSecretRef: controllerSecret(rbd.CephCsiSecrets),
-		}
-		if secrets := rbd.CephCsiSecrets; secrets != nil {
-			record.RBD.NodePublishSecretRef = secretRef(secrets.NodePublishSecret)
+			NodePublishSecretRef:       secretRef(ptr.Deref(rbd.CephCsiSecrets, csiv1.CephCsiSecretsSpec{}).NodePublishSecret),
 		}
 	}
 	if nvmeof := profile.Spec.Nvmeof; nvmeof != nil {
 		record.NVMeoF = NVMeoF{
-			RadosNamespace:             deref(nvmeof.RadosNamespace),
+			RadosNamespace:             ptr.Deref(nvmeof.RadosNamespace, ""),
 			ControllerPublishSecretRef: controllerSecret(nvmeof.CephCsiSecrets),
 		}
 	}
@@ -154,22 +155,15 @@ func MountOptions(options map[string]string) string {
 }
 
 func controllerSecret(s *csiv1.CephCsiSecretsSpec) SecretRef {
-	if s == nil {
-		return SecretRef{}
-	}
-	return secretRef(s.ControllerPublishSecret)
+	return secretRef(ptr.Deref(s, csiv1.CephCsiSecretsSpec{}).ControllerPublishSecret)
 }
 
 func secretRef(s corev1.SecretReference) SecretRef {
 	return SecretRef{Name: s.Name, Namespace: s.Namespace}
 }
 
-func deref(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}
-
 // encode writes a record as stored in the file.
-func (r Record) encode() (json.RawMessage, error) { return json.Marshal(r) }
+func (r Record) encode() json.RawMessage {
+	raw, _ := json.Marshal(r) // plain values always encode
+	return raw
+}

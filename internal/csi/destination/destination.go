@@ -126,8 +126,8 @@ func counterpart(pair map[string]string, one string) (string, bool) {
 
 // hasRecord reports whether config.json has a readable record of the profile.
 func (c Config) hasRecord(profile string) bool {
-	_, ok, err := c.Clusters.Get(profile)
-	return ok && err == nil
+	_, readable, _ := c.Clusters.Get(profile)
+	return readable
 }
 
 // Destination returns the destination of a profile, and ErrNotReplicated if it has none.
@@ -162,14 +162,12 @@ func translate(destination clusterconfig.ReplicationDestination, source Source) 
 
 	// A pool that the destination does not list keeps its ID.
 	to := handle.Handle{Version: source.Handle.Version, ClusterID: destination.RemoteClusterID, Pool: source.Location.Pool, UUID: source.Handle.UUID}
-	if destination.RBD != nil {
-		if pool, ok := destination.RBD.RemotePoolMapping[source.PoolName]; ok {
-			id, err := strconv.ParseInt(pool.PoolID, 10, 64)
-			if err != nil {
-				return "", fmt.Errorf("client profile %q, pool %q: %w: %w", source.Location.Profile, source.PoolName, err, ErrConfig)
-			}
-			to.Pool = id
+	if pool, ok := destination.Pools()[source.PoolName]; ok {
+		id, err := strconv.ParseInt(pool.PoolID, 10, 64)
+		if err != nil {
+			return "", fmt.Errorf("client profile %q, pool %q: %w: %w", source.Location.Profile, source.PoolName, err, ErrConfig)
 		}
+		to.Pool = id
 	}
 
 	id, err := to.Compose()

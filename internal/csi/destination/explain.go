@@ -65,7 +65,7 @@ func explainPlace(out *strings.Builder, cfg Config, source Source, poolName Pool
 	}
 
 	fmt.Fprintf(out, "remote    client profile %q\n", destination.RemoteClusterID)
-	if destination.RBD == nil || len(destination.RBD.RemotePoolMapping) == 0 {
+	if len(destination.Pools()) == 0 {
 		explainResult(out, cfg, source, fmt.Sprintf("no pool is mapped, so pool id %d is kept", source.Location.Pool))
 		return
 	}
@@ -73,9 +73,9 @@ func explainPlace(out *strings.Builder, cfg Config, source Source, poolName Pool
 	// The mapping goes by the pool's name. Without the name, every possible result is shown.
 	if nameErr != nil {
 		fmt.Fprintf(out, "pool      %v\n", nameErr)
-		for _, name := range slices.Sorted(maps.Keys(destination.RBD.RemotePoolMapping)) {
+		for _, name := range slices.Sorted(maps.Keys(destination.Pools())) {
 			source.PoolName = name
-			remoteID := destination.RBD.RemotePoolMapping[name].PoolID
+			remoteID := destination.Pools()[name].PoolID
 			explainResult(out, cfg, source, fmt.Sprintf("if pool %d is %q: mapped to remote pool id %s", source.Location.Pool, name, remoteID))
 		}
 		source.PoolName = ""
@@ -84,7 +84,7 @@ func explainPlace(out *strings.Builder, cfg Config, source Source, poolName Pool
 	}
 
 	why := fmt.Sprintf("pool %q is not mapped, so its id %d is kept", source.PoolName, source.Location.Pool)
-	if remote, ok := destination.RBD.RemotePoolMapping[source.PoolName]; ok {
+	if remote, ok := destination.Pools()[source.PoolName]; ok {
 		why = fmt.Sprintf("pool %q is mapped to remote pool id %s", source.PoolName, remote.PoolID)
 	}
 	explainResult(out, cfg, source, why)

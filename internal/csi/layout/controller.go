@@ -53,10 +53,7 @@ func (d driver) deployment() *appsv1.Deployment {
 		extraLabels[names.CSIMetricsLabel] = d.Name
 	}
 
-	strategy := appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType}
-	if plugin.DeploymentStrategy != nil {
-		strategy = *plugin.DeploymentStrategy
-	}
+	strategy := ptr.Deref(plugin.DeploymentStrategy, appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType})
 
 	pod := corev1.PodSpec{
 		ServiceAccountName: d.controllerAccount(),
@@ -115,10 +112,7 @@ func (d driver) replicas() int32 {
 // controllerAffinity keeps the replicas on different nodes, unless the user has
 // an anti-affinity of their own.
 func (d driver) controllerAffinity() *corev1.Affinity {
-	affinity := d.Spec.ControllerPlugin.Affinity.DeepCopy()
-	if affinity == nil {
-		affinity = &corev1.Affinity{}
-	}
+	affinity := orEmpty(d.Spec.ControllerPlugin.Affinity.DeepCopy())
 	if affinity.PodAntiAffinity == nil {
 		affinity.PodAntiAffinity = &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{
 			LabelSelector: selector(d.controllerName()), TopologyKey: corev1.LabelHostname,

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 )
@@ -97,14 +99,7 @@ func (d driver) addonsName() string     { return d.Name + "-nodeplugin-csi-addon
 
 // livenessName returns the name of the metrics Service. It must be a DNS label, so the dots of the driver's name become
 // hyphens.
-func (d driver) livenessName() string {
-	return strings.Map(func(r rune) rune {
-		if (r >= 'a' && r <= 'z') || (r >= '0' && r <= '9') || r == '-' {
-			return r
-		}
-		return '-'
-	}, d.Name) + "-liveness"
-}
+func (d driver) livenessName() string { return strings.ReplaceAll(d.Name, ".", "-") + "-liveness" }
 
 func (d driver) is(kinds ...csiv1.DriverType) bool {
 	return slices.Contains(kinds, d.kind)
@@ -125,12 +120,7 @@ func newDriver(in Input) (driver, error) {
 	}
 
 	d := driver{Input: in, kind: kind}
-	for _, check := range []func() error{d.checkName, d.checkImages, d.checkRotation, d.checkElection, d.checkPaths} {
-		if err := check(); err != nil {
-			return driver{}, err
-		}
-	}
-	return d, nil
+	return d, cmp.Or(d.checkName(), d.checkRotation(), d.checkElection(), d.checkKubeletDir(), d.checkLogDir())
 }
 
 // checkName refuses names that do not fit into the labels of pods.
@@ -153,16 +143,6 @@ func (d driver) checkName() error {
 	return nil
 }
 
-func (d driver) checkImages() error {
-	required := []string{ImagePlugin, ImageProvisioner, ImageAttacher, ImageResizer, ImageSnapshotter, ImageRegistrar, ImageAddons, ImageSnapshotMetadata}
-	for _, key := range required {
-		if d.Images[key] == "" {
-			return fieldError("spec.imageSet", "no image for key %q", key)
-		}
-	}
-	return nil
-}
-
 // checkElection refuses timings with which the sidecars would not start: they
 // insist on lease > renew deadline > 1.2 x retry period.
 func (d driver) checkElection() error {
@@ -174,14 +154,20 @@ func (d driver) checkElection() error {
 	return nil
 }
 
-func (d driver) checkPaths() error {
-	if p := d.Spec.NodePlugin.KubeletDirPath; !strings.HasPrefix(p, "/") || strings.Contains(p, "..") {
-		return fieldError("spec.nodePlugin.kubeletDirPath", "%q must be an absolute path", p)
+func (d driver) checkKubeletDir() error {
+	return checkHostPath("spec.nodePlugin.kubeletDirPath", d.Spec.NodePlugin.KubeletDirPath)
+}
+
+func (d driver) checkLogDir() error {
+	if !d.rotatesLogs() {
+		return nil
 	}
-	if d.rotatesLogs() {
-		if p := d.Spec.Log.Rotation.LogHostPath; !strings.HasPrefix(p, "/") || strings.Contains(p, "..") {
-			return fieldError("spec.log.rotation.logHostPath", "%q must be an absolute path", p)
-		}
+	return checkHostPath("spec.log.rotation.logHostPath", d.Spec.Log.Rotation.LogHostPath)
+}
+
+func checkHostPath(field, path string) error {
+	if !strings.HasPrefix(path, "/") || strings.Contains(path, "..") {
+		return fieldError(field, "%q must be an absolute path", path)
 	}
 	return nil
 }
@@ -195,8 +181,8 @@ func (d driver) checkPaths() error {
 func AccountCandidates(in Input, liveController, liveNode string) (controller, node []string) {
 	kind, _ := TypeOf(in.Name) // Build reports an invalid name
 	candidates := func(named *string, live, base string) []string {
-		if named != nil && *named != "" {
-			return []string{*named}
+		if name := ptr.Deref(named, ""); name != "" {
+			return []string{name}
 		}
 		list := []string{in.ServiceAccountPrefix + base, "ceph-csi-" + base, "ceph-csi-operator-" + base, base}
 		if strings.HasSuffix(live, base) {
@@ -234,8 +220,7 @@ type ownerRef struct {
 // OwnerOf parses OwnerRefAnnotation. ok is false if it is absent or malformed.
 func OwnerOf(annotations map[string]string) (namespace, name string, ok bool) {
 	var o ownerRef
-	text, present := annotations[OwnerRefAnnotation]
-	if !present || json.Unmarshal([]byte(text), &o) != nil || o.Name == "" {
+	if json.Unmarshal([]byte(annotations[OwnerRefAnnotation]), &o) != nil || o.Name == "" {
 		return "", "", false
 	}
 	return o.Namespace, o.Name, true
@@ -244,13 +229,8 @@ func OwnerOf(annotations map[string]string) (namespace, name string, ok bool) {
 // args returns a container's arguments: list without its empty strings, followed by the user's containerExtraArgs for
 // that container.
 func args(container string, extra map[string][]string, list ...string) []string {
-	out := make([]string, 0, len(list))
-	for _, a := range list {
-		if a != "" {
-			out = append(out, a)
-		}
-	}
-	return append(out, extra[container]...)
+	own := slices.DeleteFunc(slices.Clone(list), func(arg string) bool { return arg == "" })
+	return append(own, extra[container]...)
 }
 
 // when returns arg if cond holds, and otherwise "", which args drops.
@@ -261,9 +241,4 @@ func when(cond bool, arg string) string {
 	return ""
 }
 
-func resources(r *corev1.ResourceRequirements) corev1.ResourceRequirements {
-	if r == nil {
-		return corev1.ResourceRequirements{}
-	}
-	return *r
-}
+func resources(r *corev1.ResourceRequirements) corev1.ResourceRequirements { return *orEmpty(r) }

@@ -332,7 +332,6 @@ func TestRefused(t *testing.T) {
 			wantField: "metadata.name",
 			wantText:  "leaves 44 with liveness",
 		},
-		{name: "no image", edit: func(in *layout.Input) { delete(in.Images, "resizer") }, wantField: "spec.imageSet", wantText: `"resizer"`},
 		{
 			name:      "rotation without a limit",
 			edit:      func(in *layout.Input) { in.Spec.Log.Rotation = &csiv1.LogRotationSpec{LogHostPath: "/x"} },

@@ -1,6 +1,8 @@
 package layout
 
 import (
+	"cmp"
+
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -34,26 +36,23 @@ var (
 //
 // Numeric 0 counts as unset.
 func Merge(driver csiv1.DriverSpec, defaults *csiv1.DriverSpec) csiv1.DriverSpec {
-	shared := csiv1.DriverSpec{}
-	if defaults != nil {
-		shared = *defaults.DeepCopy()
-	}
+	shared := orEmpty(defaults.DeepCopy())
 	own := *driver.DeepCopy()
 	return csiv1.DriverSpec{
 		Log:                mergeLog(own.Log, shared.Log),
 		ImageSet:           own.ImageSet,
-		ClusterName:        first(own.ClusterName, shared.ClusterName),
-		GRpcTimeout:        nonZero(own.GRpcTimeout, shared.GRpcTimeout, defaultGRPCTimeout),
-		SnapshotPolicy:     nonZero(own.SnapshotPolicy, shared.SnapshotPolicy, csiv1.VolumeSnapshotPolicy),
-		GenerateOMapInfo:   first(own.GenerateOMapInfo, shared.GenerateOMapInfo, new(false)),
-		EnableFencing:      first(own.EnableFencing, shared.EnableFencing, new(false)),
-		FsGroupPolicy:      nonZero(own.FsGroupPolicy, shared.FsGroupPolicy, storagev1.FileFSGroupPolicy),
-		Encryption:         first(own.Encryption, shared.Encryption),
-		AttachRequired:     first(own.AttachRequired, shared.AttachRequired, new(true)),
-		Liveness:           first(own.Liveness, shared.Liveness),
+		ClusterName:        cmp.Or(own.ClusterName, shared.ClusterName),
+		GRpcTimeout:        cmp.Or(own.GRpcTimeout, shared.GRpcTimeout, defaultGRPCTimeout),
+		SnapshotPolicy:     cmp.Or(own.SnapshotPolicy, shared.SnapshotPolicy, csiv1.VolumeSnapshotPolicy),
+		GenerateOMapInfo:   cmp.Or(own.GenerateOMapInfo, shared.GenerateOMapInfo, new(false)),
+		EnableFencing:      cmp.Or(own.EnableFencing, shared.EnableFencing, new(false)),
+		FsGroupPolicy:      cmp.Or(own.FsGroupPolicy, shared.FsGroupPolicy, storagev1.FileFSGroupPolicy),
+		Encryption:         cmp.Or(own.Encryption, shared.Encryption),
+		AttachRequired:     cmp.Or(own.AttachRequired, shared.AttachRequired, new(true)),
+		Liveness:           cmp.Or(own.Liveness, shared.Liveness),
 		LeaderElection:     mergeElection(own.LeaderElection, shared.LeaderElection),
-		DeployCsiAddons:    first(own.DeployCsiAddons, shared.DeployCsiAddons, new(false)),
-		CephFsClientType:   nonZero(own.CephFsClientType, shared.CephFsClientType, csiv1.AutoDetectCephFsClient),
+		DeployCsiAddons:    cmp.Or(own.DeployCsiAddons, shared.DeployCsiAddons, new(false)),
+		CephFsClientType:   cmp.Or(own.CephFsClientType, shared.CephFsClientType, csiv1.AutoDetectCephFsClient),
 		KernelMountOptions: nonNil(own.KernelMountOptions, shared.KernelMountOptions),
 		FuseMountOptions:   nonNil(own.FuseMountOptions, shared.FuseMountOptions),
 		NodePlugin:         mergeNode(own.NodePlugin, shared.NodePlugin),
@@ -75,11 +74,11 @@ func WithSafeDefaults(merged csiv1.DriverSpec) csiv1.DriverSpec {
 
 // mergeLog takes the section whole, since omitting rotation is the only way to turn it off.
 func mergeLog(own, shared *csiv1.LogSpec) *csiv1.LogSpec {
-	merged := orEmpty(first(own, shared))
+	merged := orEmpty(cmp.Or(own, shared))
 	merged.Verbosity = min(max(merged.Verbosity, 0), 5)
 	if rotation := merged.Rotation; rotation != nil {
-		rotation.MaxFiles = nonZero(rotation.MaxFiles, defaultMaxFiles)
-		rotation.LogHostPath = nonZero(rotation.LogHostPath, defaultLogHostPath)
+		rotation.MaxFiles = cmp.Or(rotation.MaxFiles, defaultMaxFiles)
+		rotation.LogHostPath = cmp.Or(rotation.LogHostPath, defaultLogHostPath)
 	}
 	return merged
 }
@@ -91,22 +90,22 @@ func mergeElection(own, shared *csiv1.LeaderElectionSpec) *csiv1.LeaderElectionS
 		return new(defaultElection)
 	}
 	return &csiv1.LeaderElectionSpec{
-		LeaseDuration: nonZero(own.LeaseDuration, shared.LeaseDuration, formerElection.LeaseDuration),
-		RenewDeadline: nonZero(own.RenewDeadline, shared.RenewDeadline, formerElection.RenewDeadline),
-		RetryPeriod:   nonZero(own.RetryPeriod, shared.RetryPeriod, formerElection.RetryPeriod),
+		LeaseDuration: cmp.Or(own.LeaseDuration, shared.LeaseDuration, formerElection.LeaseDuration),
+		RenewDeadline: cmp.Or(own.RenewDeadline, shared.RenewDeadline, formerElection.RenewDeadline),
+		RetryPeriod:   cmp.Or(own.RetryPeriod, shared.RetryPeriod, formerElection.RetryPeriod),
 	}
 }
 
 func mergePod(own, shared csiv1.PodCommonSpec) csiv1.PodCommonSpec {
 	return csiv1.PodCommonSpec{
-		ServiceAccountName: first(own.ServiceAccountName, shared.ServiceAccountName),
-		PriorityClassName:  first(own.PriorityClassName, shared.PriorityClassName),
+		ServiceAccountName: cmp.Or(own.ServiceAccountName, shared.ServiceAccountName),
+		PriorityClassName:  cmp.Or(own.PriorityClassName, shared.PriorityClassName),
 		Labels:             nonNil(own.Labels, shared.Labels),
 		Annotations:        nonNil(own.Annotations, shared.Annotations),
-		Affinity:           first(own.Affinity, shared.Affinity),
+		Affinity:           cmp.Or(own.Affinity, shared.Affinity),
 		Tolerations:        nonNilList(own.Tolerations, shared.Tolerations),
 		Volumes:            nonNilList(own.Volumes, shared.Volumes),
-		ImagePullPolicy:    nonZero(own.ImagePullPolicy, shared.ImagePullPolicy, corev1.PullIfNotPresent),
+		ImagePullPolicy:    cmp.Or(own.ImagePullPolicy, shared.ImagePullPolicy, corev1.PullIfNotPresent),
 		ContainerExtraArgs: nonNil(own.ContainerExtraArgs, shared.ContainerExtraArgs),
 	}
 }
@@ -116,16 +115,16 @@ func mergeNode(own, shared *csiv1.NodePluginSpec) *csiv1.NodePluginSpec {
 	shared = orEmpty(shared)
 	return &csiv1.NodePluginSpec{
 		PodCommonSpec:          mergePod(own.PodCommonSpec, shared.PodCommonSpec),
-		UpdateStrategy:         first(own.UpdateStrategy, shared.UpdateStrategy),
-		KubeletDirPath:         nonZero(own.KubeletDirPath, shared.KubeletDirPath, defaultKubeletDir),
-		EnableSeLinuxHostMount: first(own.EnableSeLinuxHostMount, shared.EnableSeLinuxHostMount, new(false)),
-		Topology:               first(own.Topology, shared.Topology),
+		UpdateStrategy:         cmp.Or(own.UpdateStrategy, shared.UpdateStrategy),
+		KubeletDirPath:         cmp.Or(own.KubeletDirPath, shared.KubeletDirPath, defaultKubeletDir),
+		EnableSeLinuxHostMount: cmp.Or(own.EnableSeLinuxHostMount, shared.EnableSeLinuxHostMount, new(false)),
+		Topology:               cmp.Or(own.Topology, shared.Topology),
 		Resources: csiv1.NodePluginResourcesSpec{
-			Registrar:  first(own.Resources.Registrar, shared.Resources.Registrar),
-			Liveness:   first(own.Resources.Liveness, shared.Resources.Liveness),
-			Addons:     first(own.Resources.Addons, shared.Resources.Addons),
-			LogRotator: first(own.Resources.LogRotator, shared.Resources.LogRotator),
-			Plugin:     first(own.Resources.Plugin, shared.Resources.Plugin),
+			Registrar:  cmp.Or(own.Resources.Registrar, shared.Resources.Registrar),
+			Liveness:   cmp.Or(own.Resources.Liveness, shared.Resources.Liveness),
+			Addons:     cmp.Or(own.Resources.Addons, shared.Resources.Addons),
+			LogRotator: cmp.Or(own.Resources.LogRotator, shared.Resources.LogRotator),
+			Plugin:     cmp.Or(own.Resources.Plugin, shared.Resources.Plugin),
 		},
 	}
 }
@@ -135,71 +134,41 @@ func mergeController(own, shared *csiv1.ControllerPluginSpec) *csiv1.ControllerP
 	shared = orEmpty(shared)
 	return &csiv1.ControllerPluginSpec{
 		PodCommonSpec:      mergePod(own.PodCommonSpec, shared.PodCommonSpec),
-		DeploymentStrategy: first(own.DeploymentStrategy, shared.DeploymentStrategy),
-		Replicas:           first(own.Replicas, shared.Replicas),
-		Privileged:         first(own.Privileged, shared.Privileged),
-		HostNetwork:        first(own.HostNetwork, shared.HostNetwork, new(false)),
+		DeploymentStrategy: cmp.Or(own.DeploymentStrategy, shared.DeploymentStrategy),
+		Replicas:           cmp.Or(own.Replicas, shared.Replicas),
+		Privileged:         cmp.Or(own.Privileged, shared.Privileged),
+		HostNetwork:        cmp.Or(own.HostNetwork, shared.HostNetwork, new(false)),
 		Resources: csiv1.ControllerPluginResourcesSpec{
-			Attacher:      first(own.Resources.Attacher, shared.Resources.Attacher),
-			Snapshotter:   first(own.Resources.Snapshotter, shared.Resources.Snapshotter),
-			Resizer:       first(own.Resources.Resizer, shared.Resources.Resizer),
-			Provisioner:   first(own.Resources.Provisioner, shared.Resources.Provisioner),
-			OMapGenerator: first(own.Resources.OMapGenerator, shared.Resources.OMapGenerator),
-			Liveness:      first(own.Resources.Liveness, shared.Resources.Liveness),
-			Addons:        first(own.Resources.Addons, shared.Resources.Addons),
-			LogRotator:    first(own.Resources.LogRotator, shared.Resources.LogRotator),
-			Plugin:        first(own.Resources.Plugin, shared.Resources.Plugin),
+			Attacher:      cmp.Or(own.Resources.Attacher, shared.Resources.Attacher),
+			Snapshotter:   cmp.Or(own.Resources.Snapshotter, shared.Resources.Snapshotter),
+			Resizer:       cmp.Or(own.Resources.Resizer, shared.Resources.Resizer),
+			Provisioner:   cmp.Or(own.Resources.Provisioner, shared.Resources.Provisioner),
+			OMapGenerator: cmp.Or(own.Resources.OMapGenerator, shared.Resources.OMapGenerator),
+			Liveness:      cmp.Or(own.Resources.Liveness, shared.Resources.Liveness),
+			Addons:        cmp.Or(own.Resources.Addons, shared.Resources.Addons),
+			LogRotator:    cmp.Or(own.Resources.LogRotator, shared.Resources.LogRotator),
+			Plugin:        cmp.Or(own.Resources.Plugin, shared.Resources.Plugin),
 		},
 	}
 }
 
-// first returns the first pointer that is set.
-func first[T any](list ...*T) *T {
-	for _, p := range list {
-		if p != nil {
-			return p
-		}
+// nonNil returns own unless it is nil, so an empty map clears the defaults.
+func nonNil[V any](own, shared map[string]V) map[string]V {
+	if own != nil {
+		return own
 	}
-	return nil
-}
-
-// nonZero returns the first value that is not the zero one.
-func nonZero[T comparable](list ...T) T {
-	var zero T
-	for _, v := range list {
-		if v != zero {
-			return v
-		}
-	}
-	return zero
-}
-
-// nonNil returns the first non-nil map, so an empty map clears the defaults.
-func nonNil[M ~map[K]V, K comparable, V any](list ...M) M {
-	for _, m := range list {
-		if m != nil {
-			return m
-		}
-	}
-	return nil
+	return shared
 }
 
 // nonNilList is nonNil for lists.
-func nonNilList[T any](list ...[]T) []T {
-	for _, l := range list {
-		if l != nil {
-			return l
-		}
+func nonNilList[T any](own, shared []T) []T {
+	if own != nil {
+		return own
 	}
-	return nil
+	return shared
 }
 
-func orEmpty[T any](p *T) *T {
-	if p == nil {
-		return new(T)
-	}
-	return p
-}
+func orEmpty[T any](p *T) *T { return cmp.Or(p, new(T)) }
 
 // NeedsDefaults reports whether a driver's objects would change without the OperatorConfig. It also returns true if they
 // cannot be built, with or without it. in includes the defaults. own and ownImages are the Driver's own spec and the

@@ -34,13 +34,10 @@ func (d driver) domainLabels() string {
 }
 
 func (d driver) updateStrategy() appsv1.DaemonSetUpdateStrategy {
-	if s := d.Spec.NodePlugin.UpdateStrategy; s != nil {
-		return *s
-	}
-	return appsv1.DaemonSetUpdateStrategy{
+	return ptr.Deref(d.Spec.NodePlugin.UpdateStrategy, appsv1.DaemonSetUpdateStrategy{
 		Type:          appsv1.RollingUpdateDaemonSetStrategyType,
 		RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromInt32(1))},
-	}
+	})
 }
 
 // daemonSet is the node plugin.

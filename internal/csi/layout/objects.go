@@ -2,7 +2,6 @@ package layout
 
 import (
 	"encoding/json"
-	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -36,12 +35,8 @@ func Build(in Input) (*Objects, error) {
 	if err != nil {
 		return nil, err
 	}
-	csiDriver, err := d.csiDriver()
-	if err != nil {
-		return nil, err
-	}
 
-	objects := &Objects{CSIDriver: csiDriver, Deployment: d.deployment(), DaemonSet: d.daemonSet(), Warnings: d.warnings()}
+	objects := &Objects{CSIDriver: d.csiDriver(), Deployment: d.deployment(), DaemonSet: d.daemonSet(), Warnings: d.warnings()}
 	if !*d.Spec.ControllerPlugin.HostNetwork {
 		objects.ControllerPolicy = d.controllerPolicy()
 	}
@@ -106,11 +101,8 @@ func (d driver) warnings() []string {
 }
 
 // csiDriver builds the CSIDriver object.
-func (d driver) csiDriver() (*storagev1.CSIDriver, error) {
-	owner, err := json.Marshal(ownerRef{Namespace: d.Namespace, Name: d.Name})
-	if err != nil {
-		return nil, fmt.Errorf("encoding the owner of CSIDriver %s: %w", d.Name, err)
-	}
+func (d driver) csiDriver() *storagev1.CSIDriver {
+	owner, _ := json.Marshal(ownerRef{Namespace: d.Namespace, Name: d.Name}) // strings always encode
 	return &storagev1.CSIDriver{
 		Name: d.Name, Annotations: map[string]string{OwnerRefAnnotation: string(owner)},
 		Spec: storagev1.CSIDriverSpec{
@@ -119,7 +111,7 @@ func (d driver) csiDriver() (*storagev1.CSIDriver, error) {
 			FSGroupPolicy:  new(d.Spec.FsGroupPolicy),
 			SELinuxMount:   new(true),
 		},
-	}, nil
+	}
 }
 
 // livenessService builds the Service through which the liveness metrics of the driver's pods are scraped.

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -15,12 +16,13 @@ func (d driver) checkRotation() error {
 	}
 
 	rotation := d.Spec.Log.Rotation
+	size := orEmpty(rotation.MaxLogSize)
 	switch {
 	case rotation.MaxFiles < 0:
 		return fieldError("spec.log.rotation.maxFiles", "%d is negative", rotation.MaxFiles)
-	case rotation.MaxLogSize != nil && rotation.MaxLogSize.Sign() < 0:
-		return fieldError("spec.log.rotation.maxLogSize", "%s is negative", rotation.MaxLogSize)
-	case rotation.Periodicity == "" && (rotation.MaxLogSize == nil || rotation.MaxLogSize.IsZero()):
+	case size.Sign() < 0:
+		return fieldError("spec.log.rotation.maxLogSize", "%s is negative", size)
+	case rotation.Periodicity == "" && size.IsZero():
 		return fieldError("spec.log.rotation", "set maxLogSize, periodicity or both, else logs would never be rotated")
 	}
 	return nil
@@ -44,13 +46,16 @@ func (d driver) logFileFlags(container string) []string {
 	return []string{"--logtostderr=false", "--alsologtostderr=true", "--log_file=csi-logs/" + container + ".log"}
 }
 
+// hasRotator reports whether the pods get the container that rotates their logs, which needs the operator's image.
+func (d driver) hasRotator() bool { return d.rotatesLogs() && d.OperatorImage != "" }
+
 // rotator returns the container that rotates log files, or none if logs are not rotated. It runs castellan-node, which
 // copyBin copies in, and nothing from the driver's image. It uses that image only so that an update of the operator does
 // not restart the driver.
 func (d driver) rotator(
 	pull corev1.PullPolicy, extra map[string][]string, requirements *corev1.ResourceRequirements, security *corev1.SecurityContext,
 ) []corev1.Container {
-	if !d.rotatesLogs() || d.OperatorImage == "" {
+	if !d.hasRotator() {
 		return nil
 	}
 	return []corev1.Container{{
@@ -70,11 +75,11 @@ const binDir = "/castellan"
 
 // copyBin is the init container that puts castellan-node into the pod.
 func (d driver) copyBin(pull corev1.PullPolicy) []corev1.Container {
-	if !d.rotatesLogs() || d.OperatorImage == "" {
+	if !d.hasRotator() {
 		return nil
 	}
 	return []corev1.Container{{
-		Name: "copy-castellan-node", Image: d.OperatorImage, ImagePullPolicy: nonZero(d.OperatorPullPolicy, pull),
+		Name: "copy-castellan-node", Image: d.OperatorImage, ImagePullPolicy: cmp.Or(d.OperatorPullPolicy, pull),
 		Command:         []string{"castellan-node", "copy", binDir},
 		SecurityContext: confined(),
 		VolumeMounts:    []corev1.VolumeMount{mount("castellan-bin", binDir)},
@@ -83,9 +88,6 @@ func (d driver) copyBin(pull corev1.PullPolicy) []corev1.Container {
 
 // rotateVolumes returns the volumes of a pod whose logs go to files. Each workload has its own directory on the host.
 func (d driver) rotateVolumes(workload string) []corev1.Volume {
-	if !d.rotatesLogs() {
-		return nil
-	}
 	vols := []corev1.Volume{
 		hostPath("logs-dir", d.Spec.Log.Rotation.LogHostPath+"/"+workload, corev1.HostPathDirectoryOrCreate),
 	}

@@ -11,6 +11,8 @@ import (
 	"reflect"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 )
@@ -57,10 +59,7 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	for _, r := range ns.Replications {
 		replications[r.Spec.LocalClientProfile] = append(replications[r.Spec.LocalClientProfile], r)
 	}
-	hasRecord := map[string]bool{}
-	for _, id := range file.IDs() {
-		hasRecord[id] = true
-	}
+	hasRecord := sets.New(file.IDs()...).Has
 	connections := make(map[string]*csiv1.CephConnection, len(ns.Connections))
 	for i := range ns.Connections {
 		connections[ns.Connections[i].Name] = &ns.Connections[i]
@@ -75,7 +74,7 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 		case !slices.Contains(profile.Finalizers, csiv1.ClientProfileFinalizer):
 			continue // without the finalizer, the profile could disappear before its record is removed
 		case slices.Contains(ns.Frozen, profile.Name):
-			if hasRecord[profile.Name] {
+			if hasRecord(profile.Name) {
 				config.Ours = append(config.Ours, profile.Name)
 			}
 			continue
@@ -97,7 +96,7 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 			if err := file.Set(record); err != nil {
 				return Config{}, fmt.Errorf("writing the record of client profile %q: %w", profile.Name, err)
 			}
-		case hasRecord[profile.Name]:
+		case hasRecord(profile.Name):
 			// The connection is missing, so the record keeps its mons.
 			if err := setDestination(&file, &profile, replications[profile.Name]); err != nil {
 				return Config{}, err
@@ -111,7 +110,7 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	// A record whose profile is gone stays for as long as volumes need it.
 	for _, id := range ours {
 		switch {
-		case profileExists[id] || !hasRecord[id]:
+		case profileExists[id] || !hasRecord(id):
 			continue
 		case slices.Contains(ns.InUse, id):
 			config.Ours = append(config.Ours, id)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/handle"
@@ -136,12 +137,8 @@ func ValidateReplication(spec *csiv1.ClientProfileReplicationSpec) (field, probl
 			n, handle.MaxClusterID)
 	}
 
-	if spec.RBD == nil {
-		return "", ""
-	}
-
 	seen := map[string]int{}
-	for i, pool := range spec.RBD.PoolMapping {
+	for i, pool := range MappedPools(spec) {
 		at := "spec.rbd.poolMapping[" + strconv.Itoa(i) + "]"
 		if pool.Name == "" {
 			return at + ".name", "must not be empty; write the name of the mirrored pool"
@@ -161,21 +158,20 @@ func ValidateReplication(spec *csiv1.ClientProfileReplicationSpec) (field, probl
 // IsPoolID reports whether s is the id of a pool as Ceph prints it: digits without a leading zero,
 // from 1 to 2^63-1.
 func IsPoolID(s string) bool {
-	if s == "" || s[0] == '0' || strings.Trim(s, "0123456789") != "" {
-		return false
-	}
-	_, err := strconv.ParseInt(s, 10, 64)
-	return err == nil
+	id, _ := strconv.ParseInt(s, 10, 64)
+	return id > 0 && strconv.FormatInt(id, 10) == s
+}
+
+// MappedPools returns spec.rbd.poolMapping.
+func MappedPools(spec *csiv1.ClientProfileReplicationSpec) []csiv1.PoolMappingSpec {
+	return ptr.Deref(spec.RBD, csiv1.RBDReplicationSpec{}).PoolMapping
 }
 
 // Warnings describes settings that are valid but probably mistakes.
 func Warnings(spec *csiv1.ClientProfileReplicationSpec) []string {
-	if spec.RBD == nil {
-		return nil
-	}
 	var warnings []string
 	firstPoolByRemoteID := map[string]string{}
-	for _, p := range spec.RBD.PoolMapping {
+	for _, p := range MappedPools(spec) {
 		if other, shared := firstPoolByRemoteID[p.RemoteID]; shared {
 			warnings = append(warnings, fmt.Sprintf("pools '%s' and '%s' both map to remote pool %s", other, p.Name, p.RemoteID))
 			continue
@@ -187,11 +183,8 @@ func Warnings(spec *csiv1.ClientProfileReplicationSpec) []string {
 
 // AbsentPools returns a warning for each mapped pool for which exists returns false.
 func AbsentPools(spec *csiv1.ClientProfileReplicationSpec, exists func(pool string) bool) []string {
-	if spec.RBD == nil {
-		return nil
-	}
 	var list []string
-	for _, p := range spec.RBD.PoolMapping {
+	for _, p := range MappedPools(spec) {
 		if !exists(p.Name) {
 			list = append(list, fmt.Sprintf("pool '%s' does not exist in the local cluster; "+
 				"if it was renamed, its volumes are looked up under their local pool id in the destination", p.Name))

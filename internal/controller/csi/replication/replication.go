@@ -109,10 +109,7 @@ func Parts(env kit.Env, files *store.Store, pools PoolLister) (kit.Controller[*c
 }
 
 func replicationsOfSameProfile(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	r, ok := obj.(*csiv1.ClientProfileReplication)
-	if !ok {
-		return nil
-	}
+	r := obj.(*csiv1.ClientProfileReplication)
 	return replicationKeys(ctx, cache, r.Namespace, r.Spec.LocalClientProfile)
 }
 
@@ -122,10 +119,7 @@ func replicationsOfProfile(ctx context.Context, cache client.Reader, obj client.
 
 // replicationKeys returns the keys of the replications of a local profile.
 func replicationKeys(ctx context.Context, cache client.Reader, namespace, profile string) []kit.Key {
-	list, err := listReplications(ctx, cache, namespace, profile)
-	if err != nil {
-		return nil // the cache has not synced yet; every object is reconciled once it has
-	}
+	list, _ := listReplications(ctx, cache, namespace, profile) // the initial sync enqueues every object
 	var keys []kit.Key
 	for i := range list {
 		keys = append(keys, client.ObjectKeyFromObject(&list[i]))
@@ -137,10 +131,7 @@ func replicationKeys(ctx context.Context, cache client.Reader, namespace, profil
 func listReplications(ctx context.Context, cache client.Reader, namespace, profile string) ([]csiv1.ClientProfileReplication, error) {
 	list, err := kube.List(ctx, cache, &csiv1.ClientProfileReplicationList{}, client.InNamespace(namespace),
 		client.MatchingFields{store.IndexLocalProfile: profile})
-	if err != nil {
-		return nil, err
-	}
-	return list.Items, nil
+	return list.Items, err
 }
 
 // New implements kit.Controller.
@@ -164,10 +155,8 @@ func (c *Controller) Observe(ctx context.Context, replication *csiv1.ClientProfi
 	if err != nil {
 		return state, err
 	}
-	record, found, err := files.Config.Get(replication.Spec.LocalClientProfile)
-	if err == nil && found {
-		state.Published = record.ReplicationDestination
-	}
+	record, _, _ := files.Config.Get(replication.Spec.LocalClientProfile) // a missing or unreadable record has no destination
+	state.Published = record.ReplicationDestination
 
 	state.Drivers, err = rbdControllers(ctx, c.client, replication.Namespace)
 	if err != nil {
@@ -180,7 +169,7 @@ func (c *Controller) Observe(ctx context.Context, replication *csiv1.ClientProfi
 // observePools asks the local cluster for its pools, if it is one of ours and a pool is
 // mapped.
 func (c *Controller) observePools(ctx context.Context, replication *csiv1.ClientProfileReplication, state *State) error {
-	if c.pools == nil || state.Profile == nil || replication.Spec.RBD == nil || len(replication.Spec.RBD.PoolMapping) == 0 {
+	if c.pools == nil || state.Profile == nil || len(plan.MappedPools(&replication.Spec)) == 0 {
 		return nil
 	}
 	key := types.NamespacedName{Namespace: replication.Namespace, Name: state.Profile.Spec.CephConnectionRef.Name}

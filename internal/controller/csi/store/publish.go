@@ -31,22 +31,14 @@ const (
 // controllers are registered.
 func AddIndexes(ctx context.Context, indexer client.FieldIndexer) error {
 	localProfile := func(obj client.Object) []string {
-		replication, ok := obj.(*csiv1.ClientProfileReplication)
-		if !ok {
-			return nil
-		}
-		return []string{replication.Spec.LocalClientProfile}
+		return []string{obj.(*csiv1.ClientProfileReplication).Spec.LocalClientProfile}
 	}
 	if err := indexer.IndexField(ctx, &csiv1.ClientProfileReplication{}, IndexLocalProfile, localProfile); err != nil {
 		return fmt.Errorf("indexing ClientProfileReplications by local profile: %w", err)
 	}
 
 	connection := func(obj client.Object) []string {
-		profile, ok := obj.(*csiv1.ClientProfile)
-		if !ok {
-			return nil
-		}
-		return []string{profile.Spec.CephConnectionRef.Name}
+		return []string{obj.(*csiv1.ClientProfile).Spec.CephConnectionRef.Name}
 	}
 	if err := indexer.IndexField(ctx, &csiv1.ClientProfile{}, IndexConnection, connection); err != nil {
 		return fmt.Errorf("indexing ClientProfiles by connection: %w", err)
@@ -56,11 +48,7 @@ func AddIndexes(ctx context.Context, indexer client.FieldIndexer) error {
 
 // digest returns a hash of a value's JSON encoding.
 func digest(what any) string {
-	raw, err := json.Marshal(what)
-	if err != nil {
-		// Records are plain structs; they can always be encoded.
-		return fmt.Sprintf("%T", what)
-	}
+	raw, _ := json.Marshal(what) // records are plain structs, which always encode
 	sum := sha256.Sum256(raw)
 	return hex.EncodeToString(sum[:8])
 }

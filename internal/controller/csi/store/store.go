@@ -212,13 +212,7 @@ func Read(cm *corev1.ConfigMap) (Files, error) {
 // was no ConfigMap. If the ConfigMap has changed or appeared since, the error is Conflict or AlreadyExists, and the
 // caller must read and decide again. It must be called from an action.
 func WriteConfig(ctx context.Context, namespace, version, text string, ours []string) error {
-	if ours == nil {
-		ours = []string{}
-	}
-	encoded, err := json.Marshal(ours)
-	if err != nil {
-		return fmt.Errorf("encoding the names of client profiles: %w", err)
-	}
+	encoded, _ := json.Marshal(append([]string{}, ours...)) // a list of strings, and never null
 	return write(ctx, namespace, version, clusterconfig.ConfigKey, text, configOwner, map[string]string{names.ClientProfilesAnnotation: string(encoded)})
 }
 
@@ -266,8 +260,5 @@ func Empty(namespace string) *corev1.ConfigMap {
 func (s *Store) Live(ctx context.Context, key types.NamespacedName) (map[string]string, bool, error) {
 	cm := &corev1.ConfigMap{}
 	found, err := kube.Get(ctx, s.live, key, cm)
-	if err != nil || !found {
-		return nil, false, err
-	}
-	return cm.Data, true, nil
+	return cm.Data, found, err
 }

@@ -66,7 +66,7 @@ func Options() kit.Options {
 		Name: "csi-users", Report: kit.ComponentReport(names.ComponentCSI), When: access.When(), AdoptFrom: sets.New("rook"),
 		Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named("rook-csi-"),
 		Watches: []kit.Watch{
-			{Object: &corev1.ConfigMap{}, Map: onlyMons},
+			{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(endpoints.ConfigMap, kube.ToAll(&cephv1.CephClusterList{}))},
 			{Object: &cephv1.CephRBDMirror{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: kube.SpecChanged()},
 		},
 	}
@@ -86,14 +86,6 @@ func Options() kit.Options {
 
 func clustersIn(ctx context.Context, cache client.Reader, namespace string) []kit.Key {
 	return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, namespace)
-}
-
-// onlyMons selects the mon endpoints ConfigMap.
-func onlyMons(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	if obj.GetName() != endpoints.ConfigMap {
-		return nil
-	}
-	return clustersIn(ctx, cache, obj.GetNamespace())
 }
 
 // Observed is the observed state that Plan uses.
@@ -222,10 +214,7 @@ func (c *Controller) findMissingKind(ctx context.Context) (string, error) {
 func (c *Controller) hasOwnConnection(ctx context.Context, cl *cephv1.CephCluster) (bool, error) {
 	var connection csiv1.CephConnection
 	_, err := kube.Get(ctx, c.Cache, kit.Key{Namespace: c.Operator.Namespace, Name: cl.Namespace}, &connection)
-	if err != nil && !meta.IsNoMatchError(err) {
-		return false, err
-	}
-	return connection.Annotations[names.CephClusterAnnotation] != "", nil
+	return connection.Annotations[names.CephClusterAnnotation] != "", kube.IgnoreUninstalled(err)
 }
 
 // countMirrorDaemons counts the rbd-mirror daemons: those of the oldest CephRBDMirror, since others run none.
@@ -268,12 +257,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		plan.IfUnchanged = append(plan.IfUnchanged, &observed.Secrets[i])
 	}
 
-	version := release.Version{}
-	if v := cl.Status.CephVersion; v != nil {
-		if parsed, err := release.ParseLabel(v.Version); err == nil {
-			version = parsed
-		}
-	}
+	version, _ := release.ParseLabel(cl.Status.CephVersion.Version) // an unknown version does not disable read affinity
 	connected := kit.Reporting(names.ConditionCSIConnected, c.planConnection(cl, observed, version, &plan)...)
 	plan.Conditions = []kit.Condition{connected, observed.Drivers.condition()}
 
@@ -351,9 +335,7 @@ func planUsers(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 	}
 
 	status := cl.DeepCopy()
-	if status.Status.Cephx == nil {
-		status.Status.Cephx = &cephv1.ClusterCephxStatus{}
-	}
+	status.Status.Cephx = cmp.Or(status.Status.Cephx, &cephv1.ClusterCephxStatus{})
 
 	previous := status.Status.Cephx.CSI
 	current := &cephv1.CephxStatusWithKeyCount{PriorKeyCount: decision.Prior}
@@ -363,7 +345,7 @@ func planUsers(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 	// The Ceph version in the status is the one under which the present generation was first reported.
 	if previous != nil && previous.KeyGeneration == current.KeyGeneration {
 		current.KeyCephVersion = previous.KeyCephVersion
-	} else if cl.Status.CephVersion != nil && current.KeyGeneration > 0 {
+	} else if current.KeyGeneration > 0 {
 		current.KeyCephVersion = cl.Status.CephVersion.Version
 	}
 

@@ -3,15 +3,14 @@ package users
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/event"
-	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -39,7 +38,7 @@ func driverWatches() []kit.Watch {
 	all := func(ctx context.Context, cache client.Reader, _ client.Object) []kit.Key {
 		return clustersIn(ctx, cache, metav1.NamespaceAll)
 	}
-	failureChanged := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return failure(e.ObjectOld) != failure(e.ObjectNew) }}
+	failureChanged := kube.Updated(func(before, after *csiv1.Driver) bool { return failure(before) != failure(after) })
 	return []kit.Watch{
 		{Object: &storagev1.StorageClass{}, Map: all, When: kube.SpecChanged()},
 		{Object: &storagev1.CSIDriver{}, Map: all, When: kube.SpecChanged()},
@@ -48,8 +47,8 @@ func driverWatches() []kit.Watch {
 }
 
 // failure describes why a Driver has failed, or returns "".
-func failure(obj client.Object) string {
-	if d, ok := obj.(*csiv1.Driver); ok && d.Status.Phase == "Failed" {
+func failure(d *csiv1.Driver) string {
+	if d.Status.Phase == "Failed" {
 		return "has failed (" + d.Status.Message + ")"
 	}
 	return ""
@@ -70,7 +69,7 @@ func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Driv
 	}
 	var managed csiv1.DriverList
 	err = c.Cache.List(ctx, &managed, client.InNamespace(c.Operator.Namespace))
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return Drivers{}, fmt.Errorf("listing the CSI drivers: %w", err)
 	}
 
@@ -86,14 +85,15 @@ func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Driv
 	}
 
 	state := Drivers{None: len(failures) == 0}
+	secrets := sets.New[string]()
 	for _, class := range classes.Items {
 		usesThisCluster := volumes.RefersTo(class.Parameters, namespace)
 		for key, name := range class.Parameters {
 			// The key of a Secret's namespace ends in "-secret-namespace", and that of its name in "-secret-name".
 			ourSecret := volumes.NamesSecret(key) && class.Parameters[key+"space"] == namespace
 			templated := strings.Contains(name, "$") // such as ${pvc.name}, which names no single Secret
-			if ourSecret && !templated && !slices.Contains(state.Secrets, name) {
-				state.Secrets = append(state.Secrets, name)
+			if ourSecret && !templated {
+				secrets.Insert(name)
 			}
 		}
 
@@ -106,7 +106,7 @@ func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Driv
 		}
 	}
 
-	slices.Sort(state.Secrets)
+	state.Secrets = slices.Sorted(maps.Keys(secrets))
 	slices.Sort(state.Problems)
 	return state, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
@@ -100,23 +101,21 @@ type Decision struct {
 // already refers to the new one, and no mount uses it. A key missing from its Secret is read back
 // from Ceph, not recreated.
 func Decide(keys Keys) Decision {
-	decision := Decision{Complete: true}
+	decision := Decision{Complete: true, Generation: math.MaxUint32}
 	entities := map[string]auth.Entity{}
 	for _, e := range keys.Entities {
 		entities[e.Name] = e
 	}
 
-	keyTypes := map[string]bool{}
-	for i, user := range Users() {
+	keyTypes := sets.New[string]()
+	for _, user := range Users() {
 		// Keys never change, so another key type needs another generation.
 		generation := user.desiredGeneration(keys)
 		for keys.wrongType(entities[user.Entity(generation)]) {
 			generation++
 		}
 
-		if i == 0 || generation < decision.Generation {
-			decision.Generation = generation
-		}
+		decision.Generation = min(decision.Generation, generation)
 
 		// A new user's Secret is written by a later reconcile, which reads the key from Ceph.
 		entity, exists := entities[user.Entity(generation)]
@@ -129,7 +128,7 @@ func Decide(keys Keys) Decision {
 			decision.Do = append(decision.Do, auth.SetCaps(entity.Name, user.Caps))
 		}
 
-		keyTypes[string(cephx.TypeOf(entity.Key))] = true
+		keyTypes.Insert(string(cephx.TypeOf(entity.Key)))
 		published := cephx.Secret(keys.Cluster, cephx.User{Entity: entity.Name, Secret: user.Secret, KeyOnly: true}, entity.Key)
 		former.KeepAdminKeys(published, keys.Secrets[user.Secret])
 		decision.Apply = append(decision.Apply, published)
@@ -154,9 +153,7 @@ func Decide(keys Keys) Decision {
 	}
 
 	if len(keyTypes) == 1 {
-		for t := range keyTypes {
-			decision.KeyType = t
-		}
+		decision.KeyType, _ = keyTypes.PopAny()
 	}
 	return decision
 }
