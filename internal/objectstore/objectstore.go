@@ -6,7 +6,6 @@ package objectstore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/ceph/go-ceph/rgw/admin"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -209,10 +209,7 @@ type Opener struct {
 // is being deleted, because that deletion waits for its users and buckets.
 func (o *Opener) Open(ctx context.Context, key kit.Key) (*Store, error) {
 	// A store that the cache lacks is read live, because callers release their finalizers if it does not exist.
-	store, err := kube.Lookup[cephv1.CephObjectStore](ctx, o.Cache, key)
-	if err == nil && store == nil {
-		store, err = kube.Lookup[cephv1.CephObjectStore](ctx, o.Live, key)
-	}
+	store, err := kube.Lookup[cephv1.CephObjectStore](ctx, kube.CacheFirst(o.Cache, o.Live), key)
 	if err != nil {
 		return nil, err
 	}
@@ -250,8 +247,7 @@ func (o *Opener) Connect(store *cephv1.CephObjectStore, connection Connection) (
 
 // NotFound reports whether Open failed because the API server says that the store does not exist.
 func NotFound(err error) bool {
-	w, ok := errors.AsType[*kit.WaitError](err)
-	return ok && w.Wait.Reason == ReasonNotFound
+	return kit.WaitsFor(err, ReasonNotFound)
 }
 
 // waiting returns the wait "CephObjectStore <key> <problem>".
@@ -265,8 +261,13 @@ func Serves(store *cephv1.CephObjectStore, api cephv1.ObjectStoreAPI) bool {
 	protocols := &store.Spec.Protocols
 	if api == "s3" {
 		// RGW cannot serve S3 if Swift has the root of the URL space.
-		swiftAtRoot := protocols.Swift != nil && protocols.Swift.UrlPrefix != nil && *protocols.Swift.UrlPrefix == "/"
-		return protocols.IsS3Enabled() && !swiftAtRoot
+		return protocols.IsS3Enabled() && swiftPrefix(store) != "/"
 	}
 	return len(protocols.EnableAPIs) == 0 || slices.Contains(protocols.EnableAPIs, api)
+}
+
+// swiftPrefix returns the path below which the gateways serve Swift.
+func swiftPrefix(store *cephv1.CephObjectStore) string {
+	swift := ptr.Deref(store.Spec.Protocols.Swift, cephv1.SwiftSpec{})
+	return ptr.Deref(swift.UrlPrefix, "swift")
 }

@@ -24,16 +24,13 @@ const pingTimeout = 5 * time.Second
 
 // HealthPath returns a path that a healthy gateway serves without credentials, or "" if it has none.
 func HealthPath(store *cephv1.CephObjectStore) string {
-	swift := store.Spec.Protocols.Swift
 	switch {
 	case Serves(store, "s3"):
 		return "/"
-	case !Serves(store, "swift"):
-		return ""
-	case swift != nil && swift.UrlPrefix != nil:
-		return path.Join("/", *swift.UrlPrefix, "info")
+	case Serves(store, "swift"):
+		return path.Join("/", swiftPrefix(store), "info")
 	}
-	return "/swift/info"
+	return ""
 }
 
 // Ping checks that a gateway answers a signed S3 ListBuckets, which reads from the OSDs. Without S3

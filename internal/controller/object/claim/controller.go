@@ -107,7 +107,7 @@ func Define(reader access.Reader, stores *objectstore.Opener, namespaces []strin
 			return kube.KeysIn(ctx, cache, &bucketv1alpha1.ObjectBucketClaimList{}, ""), nil
 		},
 		Watches: append(objectstore.Watches(claimsOfStore),
-			kit.Watch{Object: &bucketClaim{}, Map: claimItself, When: kube.SpecChanged()},
+			kit.Watch{Object: &bucketClaim{}, Map: kube.ToSelf(), When: kube.SpecChanged()},
 			kit.Watch{Object: &objectBucket{}, Map: claimsOfBucket, When: kube.SpecChanged()},
 			kit.Watch{Object: &storagev1.StorageClass{}, Map: claimsOfClass, When: kube.Changed()},
 			kit.Watch{Object: &corev1.Secret{}, Map: toOwner, When: edited},
@@ -126,10 +126,6 @@ func claimOf(ob *objectBucket) kit.Key {
 	return kit.Key{Namespace: ref.Namespace, Name: ref.Name}
 }
 
-func claimItself(_ context.Context, _ client.Reader, obc kit.Object) []kit.Key {
-	return []kit.Key{client.ObjectKeyFromObject(obc)}
-}
-
 // claimsOfBucket maps an ObjectBucket to its claim. One that is Released or kept also concerns the unbound claims of its
 // namespace, which may be waiting for its bucket, or for room under the limit.
 func claimsOfBucket(ctx context.Context, cache client.Reader, obj kit.Object) []kit.Key {
@@ -142,14 +138,8 @@ func claimsOfBucket(ctx context.Context, cache client.Reader, obj kit.Object) []
 	}
 
 	// After a failed read, the waiting claims notice the change at their next poll.
-	keys := []kit.Key{claim}
-	list, _ := kube.List(ctx, cache, &bucketv1alpha1.ObjectBucketClaimList{}, client.InNamespace(claim.Namespace), client.UnsafeDisableDeepCopy)
-	for i := range list.Items {
-		if other := &list.Items[i]; other.Status.Phase != bucketv1alpha1.ObjectBucketClaimBound {
-			keys = append(keys, client.ObjectKeyFromObject(other))
-		}
-	}
-	return keys
+	unbound := func(other *bucketClaim) bool { return other.Status.Phase != bucketv1alpha1.ObjectBucketClaimBound }
+	return append([]kit.Key{claim}, kube.KeysWhere(ctx, cache, &bucketv1alpha1.ObjectBucketClaimList{}, claim.Namespace, unbound)...)
 }
 
 func claimsOfStore(ctx context.Context, cache client.Reader, store kit.Key) (keys []kit.Key) {
@@ -163,14 +153,9 @@ func claimsOfStore(ctx context.Context, cache client.Reader, store kit.Key) (key
 	return keys
 }
 
-func claimsOfClass(ctx context.Context, cache client.Reader, class kit.Object) (keys []kit.Key) {
-	list, _ := kube.List(ctx, cache, &bucketv1alpha1.ObjectBucketClaimList{}, client.UnsafeDisableDeepCopy) // see claimsOfStore
-	for i := range list.Items {
-		if obc := &list.Items[i]; obc.Spec.StorageClassName == class.GetName() {
-			keys = append(keys, client.ObjectKeyFromObject(obc))
-		}
-	}
-	return keys
+func claimsOfClass(ctx context.Context, cache client.Reader, class kit.Object) []kit.Key {
+	ofClass := func(obc *bucketClaim) bool { return obc.Spec.StorageClassName == class.GetName() }
+	return kube.KeysWhere(ctx, cache, &bucketv1alpha1.ObjectBucketClaimList{}, "", ofClass)
 }
 
 // New implements kit.Controller.

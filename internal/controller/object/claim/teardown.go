@@ -2,7 +2,6 @@ package claim
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -49,9 +48,7 @@ func (c *controller) observeDeletion(ctx context.Context, observed *state, store
 		return nil
 	}
 	observed.policy, err = readPolicy(ctx, store, observed.bucket)
-	waiting, waits := errors.AsType[*kit.WaitError](err)
-	noOwnerKey := waits && waiting.Wait.Reason == objectstore.ReasonNoOwnerKey
-	policyInaccessible := objectstore.HasCode(err, "AccessDenied") || noOwnerKey
+	policyInaccessible := objectstore.HasCode(err, "AccessDenied") || kit.WaitsFor(err, objectstore.ReasonNoOwnerKey)
 	if observed.userIsGenerated() && policyInaccessible {
 		return nil // deleting the user revokes the grant
 	}

@@ -3,7 +3,6 @@ package notification
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -200,7 +199,7 @@ func (c *notifications) observeBuckets(ctx context.Context, notification *cephv1
 			target.bucket, target.err = readBucket(ctx, store, path.Base(id), notification.Name)
 		}
 
-		if waiting, ok := errors.AsType[*kit.WaitError](target.err); ok && waiting.Wait.Reason == objectstore.ReasonUnreachable {
+		if kit.WaitsFor(target.err, objectstore.ReasonUnreachable) {
 			down[target.store] = target.err
 		}
 		if len(target.users) > 0 && !target.claimed() {

@@ -58,14 +58,8 @@ func DefineTopics(reader access.Reader, stores *objectstore.Opener) kit.Definiti
 		Dependents: []kit.Dependent{{Object: &cephv1.CephBucketNotification{}, Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
 			return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*cephv1.CephBucketNotification).Spec.Topic}}
 		}}},
-		Watches: objectstore.Watches(func(ctx context.Context, cache client.Reader, store kit.Key) (keys []kit.Key) {
-			list, _ := kube.List(ctx, cache, &cephv1.CephBucketTopicList{}, client.UnsafeDisableDeepCopy) // the initial sync enqueues every topic
-			for i := range list.Items {
-				if t := &list.Items[i]; storeOf(t) == store {
-					keys = append(keys, client.ObjectKeyFromObject(t))
-				}
-			}
-			return keys
+		Watches: objectstore.Watches(func(ctx context.Context, cache client.Reader, store kit.Key) []kit.Key {
+			return kube.KeysWhere(ctx, cache, &cephv1.CephBucketTopicList{}, "", func(t *cephv1.CephBucketTopic) bool { return storeOf(t) == store })
 		}),
 	})
 }

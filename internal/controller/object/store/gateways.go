@@ -28,10 +28,8 @@ import (
 // observeKey reads the gateways' cephx user.
 func (c *controller) observeKey(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
 	observed.keys, err = c.reader.DaemonKeys(ctx, cluster.Object, cluster.Recent())
-	entities := observed.keys.Entities
-	name := spec.User(observed.Store).Entity
-	i := slices.IndexFunc(entities, func(e auth.Entity) bool { return e.Name == name })
-	if i < 0 {
+	user, exists := auth.Find(observed.keys.Entities, spec.User(observed.Store).Entity)
+	if !exists {
 		return err
 	}
 
@@ -39,8 +37,8 @@ func (c *controller) observeKey(ctx context.Context, observed *state, cluster ac
 	hasKeyring := slices.ContainsFunc(observed.secrets, func(secret corev1.Secret) bool { return secret.Name == spec.User(observed.Store).Secret })
 	observed.providersUser = cluster.External() && !hasKeyring && observed.deployment == nil
 	if !observed.providersUser {
-		observed.entities = entities[i : i+1]
-		observed.Key = entities[i].Key
+		observed.entities = []auth.Entity{user}
+		observed.Key = user.Key
 	}
 	return err
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -95,7 +94,7 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 	)
 	for _, list := range []client.ObjectList{&blockPools, &stores, &zones, &realms} {
 		_, err := kube.List(ctx, from, list, client.InNamespace(owner.GetNamespace()))
-		if err != nil && !meta.IsNoMatchError(err) {
+		if kube.IgnoreUninstalled(err) != nil {
 			return err
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -65,7 +64,7 @@ func dependents() []kit.Dependent {
 func boundClaims(ctx context.Context, live client.Reader, store *cephv1.CephObjectStore) (claims []string, err error) {
 	// A kind whose CRD is not installed has no objects. Any other failure to list blocks the deletion.
 	buckets, err := kube.List(ctx, live, &bucketv1alpha1.ObjectBucketList{})
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return nil, err
 	}
 	for _, bucket := range buckets.Items {
@@ -89,7 +88,7 @@ func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObje
 
 	var inRealm []string
 	zones, err := kube.List(ctx, c.reader.Live, &cephv1.CephObjectZoneList{}, client.InNamespace(store.Namespace))
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return nil, err
 	}
 
@@ -356,7 +355,7 @@ func (s state) deletionBlocker() *kit.Wait {
 	// A deletion here is repeated in the other zones, so their copies keep nothing.
 	blockers := found.blockers
 	if s.realm != nil && s.sharesBuckets() {
-		blockers = keptBy(s.detachStep()+", or the other site loses their data too", blockers)
+		blockers = blockers.KeptBy(s.detachStep() + ", or the other site loses their data too")
 	}
 
 	report := kit.Plan{Wait: blockers.Wait(kit.DeleteThem.And(s.keptRemedy))}
@@ -453,13 +452,4 @@ func (s state) removeCephxUser() (do []kit.Action) {
 // deleteIfStillPlanned returns the action that runs destructive steps in order, after one live check.
 func deleteIfStillPlanned(steps []kit.Action) kit.Action {
 	return kit.IfStillPlanned(kit.Sequence{What: "deleting pools and configuration", Steps: steps})
-}
-
-// keptBy returns the blockers with another step that keeps their data.
-func keptBy(keep advice.Text, blockers kit.Blockers) kit.Blockers {
-	blockers = slices.Clone(blockers)
-	for i := range blockers {
-		blockers[i].Keep = keep
-	}
-	return blockers
 }

@@ -127,10 +127,8 @@ func hasAdminCaps(user *rgw.User) bool {
 // single key for all realms, as Rook sets it, counts as none.
 func (s storage) dashboardKeys(name string) map[string]string {
 	keys := map[string]string{}
-	for _, o := range s.pools.Config {
-		if o.Who() == "mgr" && o.Name == name && strings.HasPrefix(o.Value, "{") {
-			_ = json.Unmarshal([]byte(strings.ReplaceAll(o.Value, "'", `"`)), &keys)
-		}
+	if value, _ := config.Find(s.pools.Config, "mgr", name); strings.HasPrefix(value, "{") {
+		_ = json.Unmarshal([]byte(strings.ReplaceAll(value, "'", `"`)), &keys)
 	}
 	return keys
 }

@@ -75,7 +75,7 @@ func (s zoneState) plan() kit.Plan {
 	// While stores block its deletion, a working zone is kept up. A zone that has not joined, or has begun to leave, is left as
 	// it is.
 	needsUpkeep := s.inUse() && s.record.State != zoneLeaving
-	if s.leaving() || (s.deleting() && !needsUpkeep) {
+	if s.deleting() && !needsUpkeep {
 		return kit.Plan{}
 	}
 

@@ -188,7 +188,7 @@ func (c *zoneController) localGateway(ctx context.Context, observed *zoneState) 
 			continue
 		}
 		store, err := c.stores.Open(ctx, client.ObjectKeyFromObject(member))
-		if waiting, ok := errors.AsType[*kit.WaitError](err); ok && waiting.Wait.Reason == objectstore.ReasonNotReady {
+		if kit.WaitsFor(err, objectstore.ReasonNotReady) {
 			problem = errNotConnected
 		}
 		if err != nil {

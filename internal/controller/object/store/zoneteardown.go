@@ -124,11 +124,11 @@ func (s zoneState) deletionBlocker() *kit.Wait {
 	case len(s.realm.Peers(s.site.Zone)) > 0:
 		remedy := advice.Do("otherwise wait until the zone has no store left and then " + force).
 			Then("do not delete the buckets, which would delete them in all zones")
-		report.Await(keptBy("keep this zone's copy with spec.preservePoolsOnDelete", buckets).Wait(remedy))
+		report.Await(buckets.KeptBy("keep this zone's copy with spec.preservePoolsOnDelete").Wait(remedy))
 	case s.leaving():
-		report.Await(keptBy("create a store to copy them out"+lastCopy, buckets).Wait(advice.Do("delete them, or " + force)))
+		report.Await(buckets.KeptBy("create a store to copy them out" + lastCopy).Wait(advice.Do("delete them, or " + force)))
 	default:
-		report.Await(keptBy("copy out what you need"+lastCopy, buckets).Wait(advice.Do("delete them, or " + force)))
+		report.Await(buckets.KeptBy("copy out what you need" + lastCopy).Wait(advice.Do("delete them, or " + force)))
 	}
 
 	if len(s.contents.unknownData) > 0 && !child.Forced(s.zone) {

@@ -3,6 +3,7 @@ package user
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -69,7 +70,7 @@ func DefineAccounts(reader access.Reader, stores *objectstore.Opener) kit.Defini
 
 	// An account is deleted only after the users that have joined it.
 	options.Dependents = []kit.Dependent{{Object: &cephv1.CephObjectStoreUser{}, Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
-		if u, ok := obj.(*cephv1.CephObjectStoreUser); ok && u.Spec.AccountRef != nil {
+		if u := obj.(*cephv1.CephObjectStoreUser); u.Spec.AccountRef != nil {
 			return []kit.Key{{Namespace: u.Namespace, Name: u.Spec.AccountRef.Name}}
 		}
 		return nil
@@ -109,11 +110,11 @@ func (c accounts) Observe(ctx context.Context, account *cephv1.CephObjectStoreAc
 	}
 
 	store, err := c.open(ctx, account, cluster)
+	if errors.Is(err, errStoreGone) {
+		return observed, nil
+	}
 	if err != nil {
 		return observed, err
-	}
-	if store == nil {
-		return observed, nil
 	}
 
 	if observed.login, err = c.observeLogin(ctx, account, store, string(account.UID), account.RootUserSecretName(), account.Spec.KeyOverlap); err != nil {

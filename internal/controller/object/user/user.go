@@ -11,7 +11,6 @@ import (
 
 	"github.com/ceph/go-ceph/rgw/admin"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/ptr"
@@ -116,11 +115,11 @@ func (c users) Observe(ctx context.Context, user *cephv1.CephObjectStoreUser, cl
 			Remedy:   advice.Do("create it, or correct spec.store and spec.clusterNamespace"),
 		})
 	}
+	if errors.Is(err, errStoreGone) {
+		return observed, nil
+	}
 	if err != nil {
 		return observed, err
-	}
-	if store == nil {
-		return observed, nil
 	}
 
 	// A namespace that the store no longer allows can still delete its users.
@@ -188,7 +187,7 @@ func (c users) observeDeletion(ctx context.Context, user *cephv1.CephObjectStore
 
 	// Bucket claims that name the user as their bucketOwner have its key.
 	records, err := kube.List(ctx, c.reader.Live, &bucketv1alpha1.ObjectBucketList{})
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return err
 	}
 	for i := range records.Items {
