@@ -21,7 +21,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -46,14 +45,9 @@ type Dial func(name string, cfg conn.Config) ceph.Commander
 // When returns the predicate for a watch of CephClusters. It lets through changes to the spec, and to the accepted Ceph
 // version and network in the status, which all controllers except the lifecycle controller wait for.
 func When() predicate.Predicate {
-	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
-		after, okAfter := e.ObjectNew.(*cephv1.CephCluster)
-		if !okBefore || !okAfter {
-			return false
-		}
+	return predicate.Or(kube.SpecChanged(), kube.Updated(func(before, after *cephv1.CephCluster) bool {
 		return !reflect.DeepEqual(before.Status.CephVersion, after.Status.CephVersion) || !reflect.DeepEqual(before.Status.Network, after.Status.Network)
-	}})
+	}))
 }
 
 // Named returns a filter for the given Secret names, like kube.Named, that also matches the identity Secret. It is for
@@ -160,12 +154,8 @@ func (r Reader) OpenLive(ctx context.Context, cl *cephv1.CephCluster) (Cluster, 
 // check Cluster.Blocked.
 func (r Reader) OpenFor(ctx context.Context, namespace string) (Cluster, error) {
 	cl, err := Active(ctx, r.Cache, namespace)
-	absent := Cluster{Pods: podspec.Cluster{Namespace: namespace}, Ceph: ceph.Func(noMons)}
-	if err != nil {
-		return absent, err
-	}
-	if cl == nil {
-		return absent, nil
+	if err != nil || cl == nil {
+		return Cluster{Pods: podspec.Cluster{Namespace: namespace}, Ceph: ceph.Func(noMons)}, err
 	}
 	return r.Open(ctx, cl)
 }

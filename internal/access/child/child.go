@@ -13,7 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -113,19 +112,15 @@ func Define[T kit.Object, S any](reader access.Reader, ctl Controller[T, S], opt
 
 // peerKeyRotated accepts the updates of a CephCluster that change the status of the rbd-mirror peer's key.
 func peerKeyRotated() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
-		after, okAfter := e.ObjectNew.(*cephv1.CephCluster)
-		return okBefore && okAfter && access.PeerKeyStatus(before) != access.PeerKeyStatus(after)
-	}}
+	return kube.Updated(func(before, after *cephv1.CephCluster) bool {
+		return access.PeerKeyStatus(before) != access.PeerKeyStatus(after)
+	})
 }
 
 func becameReady() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
-		after, okAfter := e.ObjectNew.(*cephv1.CephCluster)
-		return okBefore && okAfter && before.Status.Phase != cephv1.ConditionReady && after.Status.Phase == cephv1.ConditionReady
-	}}
+	return kube.Updated(func(before, after *cephv1.CephCluster) bool {
+		return before.Status.Phase != cephv1.ConditionReady && after.Status.Phase == cephv1.ConditionReady
+	})
 }
 
 // base is the kit.Controller around a Controller. It handles the cases in which the Controller is not called: the cluster
@@ -294,8 +289,8 @@ func (b base[T, S]) Plan(obj T, current state[S]) kit.Plan {
 	if !b.secondary {
 		plan.Conditions = withIgnoredSettings(plan.Conditions, obj)
 	}
-	if !b.secondary && !deleting(obj) && plan.Wait == nil {
-		plan.Wait = awaitMirroring(obj)
+	if !b.secondary && !deleting(obj) {
+		plan.Wait = cmp.Or(plan.Wait, awaitMirroring(obj))
 	}
 
 	plan.Next = cmp.Or(plan.Next, resync)

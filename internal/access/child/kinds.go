@@ -83,18 +83,9 @@ func toCluster(ctx context.Context, cache client.Reader, obj kit.Object) []kit.K
 
 // toChildren maps an object in a cluster's namespace to the cluster's children of one kind.
 func toChildren(kind kit.Object) kube.MapFunc {
+	list, err := kube.NewList(scheme(), kind)
+	utilruntime.Must(err)
 	return func(ctx context.Context, cache client.Reader, changed kit.Object) []kit.Key {
-		objs, err := kube.Objects(ctx, cache, scheme(), kind, client.UnsafeDisableDeepCopy)
-		if err != nil {
-			return nil // the cache has not synced; its initial list enqueues every object
-		}
-
-		var keys []kit.Key
-		for _, obj := range objs {
-			if ClusterNamespace(obj) == changed.GetNamespace() {
-				keys = append(keys, client.ObjectKeyFromObject(obj))
-			}
-		}
-		return keys
+		return kube.KeysWhere(ctx, cache, list, "", func(obj kit.Object) bool { return ClusterNamespace(obj) == changed.GetNamespace() })
 	}
 }

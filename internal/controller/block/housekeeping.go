@@ -87,9 +87,8 @@ func (h *housekeeping) Observe(ctx context.Context, cl *cephv1.CephCluster) (obs
 		return observed, err
 	}
 
-	i := slices.IndexFunc(options, func(o config.Option) bool { return o.Who() == "mgr" && o.Name == statsOption })
-	if i >= 0 {
-		observed.StatsPools = sets.New(strings.Fields(strings.ReplaceAll(options[i].Value, ",", " "))...)
+	if value, found := config.Find(options, "mgr", statsOption); found {
+		observed.StatsPools = sets.New(strings.Fields(strings.ReplaceAll(value, ",", " "))...)
 		if observed.Pools, err = pool.Recent(ctx, cluster.Recent()); err != nil {
 			return observed, err
 		}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -64,15 +63,8 @@ func DefineNamespace(reader access.Reader) kit.Definition {
 
 // toNamespaces maps a watched object to the CephBlockPoolRadosNamespaces that it affects.
 func toNamespaces(affected func(*radosNamespace, kit.Object) bool) kube.MapFunc {
-	return func(ctx context.Context, cache client.Reader, obj kit.Object) (keys []kit.Key) {
-		// The cache fails only before its first sync, which enqueues every object anyway.
-		list, _ := kube.List(ctx, cache, &cephv1.CephBlockPoolRadosNamespaceList{}, client.UnsafeDisableDeepCopy)
-		for i := range list.Items {
-			if affected(&list.Items[i], obj) {
-				keys = append(keys, client.ObjectKeyFromObject(&list.Items[i]))
-			}
-		}
-		return keys
+	return func(ctx context.Context, cache client.Reader, obj kit.Object) []kit.Key {
+		return kube.KeysWhere(ctx, cache, &cephv1.CephBlockPoolRadosNamespaceList{}, "", func(n *radosNamespace) bool { return affected(n, obj) })
 	}
 }
 
@@ -131,7 +123,7 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 
 	profileKey := kit.Key{Namespace: c.reader.Operator.Namespace, Name: blocknames.ClusterID(obj)}
 	observed.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), profileKey)
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return observed, err
 	}
 

@@ -160,7 +160,7 @@ func (u *usage) readImages(ctx context.Context, reader images.Reader, location i
 	}
 
 	groups, err := reader.Groups(ctx, location)
-	if err != nil && !ceph.NotFound(err) {
+	if ceph.IgnoreNotFound(err) != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Values(groups)) {

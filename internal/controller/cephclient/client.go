@@ -93,11 +93,7 @@ type state struct {
 
 // user looks up a cephx user by its name without the prefix "client.".
 func (s state) user(name string) (auth.Entity, bool) {
-	name = "client." + name
-	if i := slices.IndexFunc(s.Entities, func(e auth.Entity) bool { return e.Name == name }); i >= 0 {
-		return s.Entities[i], true
-	}
-	return auth.Entity{}, false
+	return auth.Find(s.Entities, "client."+name)
 }
 
 // heldUser returns the user that an object manages, or "". Rook does not record the name in the status. For an object from

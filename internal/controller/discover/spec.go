@@ -70,6 +70,7 @@ func DaemonSet(operator Operator, config settings.Settings) (*appsv1.DaemonSet, 
 	pod := corev1.PodSpec{
 		ServiceAccountName:           ServiceAccount,
 		AutomountServiceAccountToken: new(true),
+		HostNetwork:                  config.EnforceHostNetwork,
 		Containers: []corev1.Container{{
 			Name:            App,
 			Image:           operator.Image,
@@ -88,10 +89,6 @@ func DaemonSet(operator Operator, config settings.Settings) (*appsv1.DaemonSet, 
 				HostPath: &corev1.HostPathVolumeSource{Path: "/run/udev", Type: new(corev1.HostPathDirectoryOrCreate)},
 			},
 		},
-	}
-	if config.EnforceHostNetwork {
-		pod.HostNetwork = true
-		pod.DNSPolicy = corev1.DNSClusterFirstWithHostNet
 	}
 
 	labels := map[string]string{"app": App}
@@ -137,13 +134,11 @@ func applyPodSettings(pod *corev1.PodSpec, labels map[string]string, config sett
 	case config.TolerationKey != "":
 		return &KeyError{"DISCOVER_TOLERATION_KEY", fmt.Errorf("it has no effect without DISCOVER_TOLERATION")}
 	}
-	if config.Tolerations != "" {
-		var list []corev1.Toleration
-		if err := yaml.UnmarshalStrict([]byte(config.Tolerations), &list); err != nil {
-			return &KeyError{"DISCOVER_TOLERATIONS", fmt.Errorf("not a list of tolerations: %w", err)}
-		}
-		pod.Tolerations = append(pod.Tolerations, list...)
+	var listed []corev1.Toleration
+	if err := yaml.UnmarshalStrict([]byte(config.Tolerations), &listed); err != nil {
+		return &KeyError{"DISCOVER_TOLERATIONS", fmt.Errorf("not a list of tolerations: %w", err)}
 	}
+	pod.Tolerations = append(pod.Tolerations, listed...)
 
 	if config.NodeAffinity != "" {
 		nodeAffinity, err := parseAffinity(config.NodeAffinity)

@@ -71,10 +71,7 @@ func Define(reader access.Reader) kit.Definition {
 
 // toFilesystem maps a subvolume group to its CephFilesystem, whose deletion may be waiting for the group to go.
 func toFilesystem(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
-	if g, ok := obj.(*cephv1.CephFilesystemSubVolumeGroup); ok {
-		return []kit.Key{{Namespace: g.Namespace, Name: g.Spec.FilesystemName}}
-	}
-	return nil
+	return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*group).Spec.FilesystemName}}
 }
 
 type controller struct{ reader access.Reader }

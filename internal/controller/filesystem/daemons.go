@@ -225,12 +225,8 @@ func (s *state) planLeftovers() kit.Plan {
 
 // mdsOption returns the value that Ceph's configuration database has for exactly this daemon, or "".
 func (s *state) mdsOption(id, name string) string {
-	for _, o := range s.pools.Config {
-		if o.Name == name && o.Who() == "mds."+id {
-			return o.Value
-		}
-	}
-	return ""
+	value, _ := config.Find(s.pools.Config, "mds."+id, name)
+	return value
 }
 
 // dropAdoptedCacheLimit removes the cache limit that Rook derived from a pod's memory and stored in
@@ -311,7 +307,6 @@ func rankProblems(mdsMap fs.MDSMap, ranks int) (problems []string) {
 		var problem string
 		holder, held := mdsMap.Rank(rank)
 		switch {
-
 		case !held:
 			problem = "has no daemon"
 		case !holder.Up():

@@ -32,17 +32,12 @@ func (c *controller) externalBlocker(ctx context.Context, filesystem *cephv1.Cep
 	}
 
 	// The remedy deletes nothing, and is the same for every kind of user.
-	var report kit.Plan
+	var inUse *kit.Wait
 	if len(found) > 0 {
 		all := kit.Blockers{{Kind: found.String(), Empty: true}}
-		report.Wait = all.Wait(advice.Do("ask the provider's administrator to start an MDS for this filesystem, which needs the daemons that run here"))
+		inUse = all.Wait(advice.Do("ask the provider's administrator to start an MDS for this filesystem, which needs the daemons that run here"))
 	}
-	if err != nil {
-		failed := checkFailed("whether the filesystem is in use", err)
-		failed.BlocksDeletion = true
-		report.Await(failed)
-	}
-	return report.Wait
+	return withCheckFailure(inUse, err)
 }
 
 // providerCanTakeOver reports whether the provider's own daemons, which have no Deployment here, are enough for all ranks. A

@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -59,15 +58,8 @@ func DefineGroups(reader access.Reader) kit.Definition {
 }
 
 // profileToGroups maps a ClientProfile to the groups whose clusterID is its name.
-func profileToGroups(ctx context.Context, cache client.Reader, profile kit.Object) (keys []kit.Key) {
-	// An unsynced cache yields nothing, and its initial list enqueues every group.
-	groups, _ := kube.List(ctx, cache, &cephv1.CephFilesystemSubVolumeGroupList{}, client.UnsafeDisableDeepCopy)
-	for i := range groups.Items {
-		if g := &groups.Items[i]; g.ClusterID() == profile.GetName() {
-			keys = append(keys, client.ObjectKeyFromObject(g))
-		}
-	}
-	return keys
+func profileToGroups(ctx context.Context, cache client.Reader, profile kit.Object) []kit.Key {
+	return kube.KeysWhere(ctx, cache, &cephv1.CephFilesystemSubVolumeGroupList{}, "", func(g *group) bool { return g.ClusterID() == profile.GetName() })
 }
 
 type groupController struct{ reader access.Reader }
@@ -196,7 +188,7 @@ func (c *groupController) readObjects(ctx context.Context, obj *group, observed 
 	}
 	observed.profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(from, c.reader.Live),
 		kit.Key{Namespace: c.reader.Operator.Namespace, Name: obj.ClusterID()})
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return err
 	}
 
@@ -311,10 +303,7 @@ func notServing(g *group) *kit.Wait {
 func (c *groupController) Plan(obj *group, cluster access.Cluster, observed groupState) kit.Plan {
 	withDefaults := clientprofile.WithDefaults(cluster.Object, cluster.Settings.KernelMountOptions)
 	profiles := clientprofile.Of(withDefaults, cluster.List, c.reader.Operator.Namespace)
-	if err := validateIdentity(obj); err != nil {
-		return child.Invalid(err)
-	}
-	if err := observed.validate(obj); err != nil {
+	if err := cmp.Or(validateIdentity(obj), observed.validate(obj)); err != nil {
 		return child.Invalid(err)
 	}
 

@@ -117,7 +117,7 @@ func (*groupController) Teardown(obj *group, _ access.Cluster, observed groupSta
 	// A snapshot that is deleted here is deleted at the peer too, so not even force removes mirrored subvolumes.
 	if !leavesCephAlone && len(observed.mirrored) > 0 {
 		const stopMirroring = "remove the mirrored directories from spec.mirroring of the CephFilesystem"
-		blockers = keptBy(stopMirroring+peerLosesData, blockers)
+		blockers = blockers.KeptBy(stopMirroring + peerLosesData)
 		blockers.Add(kit.Blocker{Kind: "mirrored directory", Names: observed.mirrored, Remedy: advice.Do(stopMirroring), Empty: true})
 	}
 	plan := kit.Plan{Wait: blockers.Wait(advice.Do("delete them, and the snapshots of the volumes"))}
@@ -203,10 +203,7 @@ type removeObject ceph.Object
 func (o removeObject) String() string { return "removing object " + o.Name + " from pool " + o.Pool }
 
 func (o removeObject) Do(ctx context.Context, c ceph.Commander) error {
-	if err := ceph.ObjectsOf(c).RemoveObject(ctx, ceph.Object(o)); !ceph.NotFound(err) {
-		return err
-	}
-	return nil
+	return ceph.IgnoreNotFound(ceph.ObjectsOf(c).RemoveObject(ctx, ceph.Object(o)))
 }
 
 // groupUnused is the check that the places have no consumers and that the object is unchanged. A forced

@@ -225,10 +225,8 @@ func (s *mirrorState) metadataPool(ctx context.Context, cluster access.Cluster) 
 	if err != nil {
 		return "", err
 	}
-	for name, p := range osdmap.Pools {
-		if p.ID == s.fs.MDSMap.MetadataPool {
-			return name, nil
-		}
+	if name, found := osdmap.NameOf(s.fs.MDSMap.MetadataPool); found {
+		return name, nil
 	}
 	return "", fmt.Errorf("the metadata pool %d is not in the OSD map yet", s.fs.MDSMap.MetadataPool)
 }

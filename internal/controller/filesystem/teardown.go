@@ -114,19 +114,23 @@ func (c *controller) deletionBlocker(ctx context.Context, filesystem *cephv1.Cep
 		if peers := current.PeerNames(); len(peers) > 0 {
 			const removePeer = "remove the peer from spec.mirroring and wait until it is no longer listed here"
 			peer := kit.Blocker{Kind: "mirroring peer", Names: peers, Remedy: advice.Do(removePeer), Empty: true}
-			found = append(kit.Blockers{peer}, keptBy(removePeer+peerLosesData, found)...)
+			found = append(kit.Blockers{peer}, found.KeptBy(removePeer+peerLosesData)...)
 		}
 	}
 	if err == nil {
 		err = findClients(ctx, filesystem, cluster, current.MDSMap, &found)
 	}
 
-	// A failed query is reported together with the blockers that were found. BlocksDeletion makes kit keep the daemons running
-	// meanwhile.
-	report := kit.Plan{Wait: found.Wait(kit.DeleteThem)}
-	if err := errors.Join(findErr, err); err != nil {
+	return withCheckFailure(found.Wait(kit.DeleteThem), errors.Join(findErr, err))
+}
+
+// withCheckFailure adds err, the failure of a query for a deletion's blockers, to the wait for those that were found.
+// Either may be nil.
+func withCheckFailure(found *kit.Wait, err error) *kit.Wait {
+	report := kit.Plan{Wait: found}
+	if err != nil {
 		failed := checkFailed("whether the filesystem is in use", err)
-		failed.BlocksDeletion = true
+		failed.BlocksDeletion = true // makes kit keep the daemons running meanwhile
 		report.Await(failed)
 	}
 	return report.Wait
@@ -195,7 +199,7 @@ func findData(
 func findObjects(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, found *kit.Blockers, skip func(string) bool) error {
 	for _, name := range filesystem.DataPoolNames() {
 		objects, err := cluster.Objects.ListObjects(ctx, name, 1, skip)
-		if err != nil && !ceph.NotFound(err) {
+		if ceph.IgnoreNotFound(err) != nil {
 			return err
 		}
 		if len(objects) > 0 {
@@ -356,13 +360,4 @@ func (p poolDisposable) confirm(ctx context.Context, resolver consumers.Resolver
 		return changed, nil
 	}
 	return nil, nil
-}
-
-// keptBy returns the blockers with another step that keeps their data.
-func keptBy(keep advice.Text, blockers kit.Blockers) kit.Blockers {
-	blockers = slices.Clone(blockers)
-	for i := range blockers {
-		blockers[i].Keep = keep
-	}
-	return blockers
 }

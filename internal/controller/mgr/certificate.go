@@ -99,7 +99,7 @@ func (c *Controller) observeCertificate(
 // readKey returns the value of a config key, which is empty if the key does not exist.
 func readKey(ctx context.Context, keys config.Client, key string) (ceph.Secret, error) {
 	value, err := keys.GetKey(ctx, key)
-	if err != nil && !ceph.NotFound(err) {
+	if ceph.IgnoreNotFound(err) != nil {
 		return value, fmt.Errorf("reading config key %s: %w", key, err)
 	}
 	return value, nil

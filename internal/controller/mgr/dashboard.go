@@ -1,6 +1,7 @@
 package mgr
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -191,7 +192,7 @@ func (c *Controller) observeDashboard(ctx context.Context, cl *cephv1.CephCluste
 	case err == nil && user.Name != "":
 		state.User = true
 		state.PasswordMatches = c.passwords.matches(cl.Namespace, user.Hash, state.Password)
-	case err != nil && !ceph.NotFound(err):
+	case ceph.IgnoreNotFound(err) != nil:
 		state.PasswordMatches = true // unknown, so change nothing
 	}
 
@@ -225,14 +226,9 @@ func (c *Controller) readOrGeneratePassword(ctx context.Context, cl *cephv1.Ceph
 		return nil
 	}
 
-	random := c.Random
-	if random == nil {
-		random = rand.Reader
-	}
-
 	// The password is 24 random characters. Its suffix adds a symbol, an uppercase letter and a digit.
 	entropy := make([]byte, 15)
-	if _, err := io.ReadFull(random, entropy); err != nil {
+	if _, err := io.ReadFull(cmp.Or(c.Random, rand.Reader), entropy); err != nil {
 		return fmt.Errorf("generating the dashboard password: %w", err)
 	}
 	state.NewPassword = ceph.NewSecret(strings.ToLower(base32.StdEncoding.EncodeToString(entropy)) + "-A1")

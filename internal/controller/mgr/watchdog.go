@@ -1,6 +1,7 @@
 package mgr
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -43,8 +44,8 @@ type Watchdog struct{ access.Reader }
 func WatchdogOptions() kit.Options {
 	// While the cluster is not probed, an earlier report is withdrawn.
 	gate := func(obj kit.Object) *kit.Plan {
-		if cl, ok := obj.(*cephv1.CephCluster); ok && access.IfBootstrapped(obj) != nil {
-			return new(clearUnresponsive(cl))
+		if access.IfBootstrapped(obj) != nil {
+			return new(clearUnresponsive(obj.(*cephv1.CephCluster)))
 		}
 		return nil
 	}
@@ -175,9 +176,7 @@ func (*Watchdog) Plan(cl *cephv1.CephCluster, probe Probe) kit.Plan {
 		outlook = fmt.Sprintf("a failover is due after %v, at most every %v, and once a day for each mgr", failOverAfter, failOverInterval)
 	}
 	next := cl.DeepCopy()
-	if next.Status.MgrUnresponsiveSince == nil {
-		next.Status.MgrUnresponsiveSince = new(metav1.NewTime(probe.Now))
-	}
+	next.Status.MgrUnresponsiveSince = cmp.Or(next.Status.MgrUnresponsiveSince, new(metav1.NewTime(probe.Now)))
 	plan.Status = next
 	plan.Conditions[0] = kit.Reporting(names.ConditionMgrUnresponsive, cephv1.Problem{
 		Reason: "MgrUnresponsive", Subject: namePrefix + probe.Unresponsive,

@@ -6,7 +6,9 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 )
 
@@ -85,10 +87,11 @@ func (b Builder) files(id string) map[string]string {
 	if settings.SSSD != nil {
 		files["nsswitch.conf"] = "passwd: files sss\ngroup: files sss\nnetgroup: sss\nhosts: files dns\n"
 	}
-	if kerberos := settings.Kerberos; kerberos != nil && kerberos.ConfigFiles.VolumeSource != nil {
+	kerberos := ptr.Deref(settings.Kerberos, cephv1.KerberosSpec{})
+	if kerberos.ConfigFiles.VolumeSource != nil {
 		files["krb5.conf"] = "includedir " + kerberosDir + "/\n\n[logging]\ndefault = STDERR\n"
 	}
-	if kerberos := settings.Kerberos; kerberos != nil && kerberos.DomainName != "" {
+	if kerberos.DomainName != "" {
 		files["idmapd.conf"] = "[General]\nDomain = " + kerberos.DomainName + "\n"
 	}
 	return files

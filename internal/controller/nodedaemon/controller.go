@@ -21,8 +21,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -70,36 +70,23 @@ func Options() kit.Options {
 
 // podMoved matches a pod that has just been scheduled or has ended, and any change to a pod of the facts Job.
 func podMoved() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, okBefore := e.ObjectOld.(*corev1.Pod)
-		after, okAfter := e.ObjectNew.(*corev1.Pod)
-		if !okBefore || !okAfter {
-			return true
-		}
+	return kube.Updated(func(before, after *corev1.Pod) bool {
 		moved := before.Spec.NodeName != after.Spec.NodeName || kube.PodEnded(before) != kube.PodEnded(after)
 		return moved || before.Labels["app"] == spec.FactsApp
-	}}
+	})
 }
 
 // firstReady matches a cluster first becoming ready and changes to the accepted image.
 func firstReady() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
-		after, okAfter := e.ObjectNew.(*cephv1.CephCluster)
-		if !okBefore || !okAfter {
-			return true
-		}
+	return kube.Updated(func(before, after *cephv1.CephCluster) bool {
 		readinessChanged := (before.Status.ObservedGeneration == 0) != (after.Status.ObservedGeneration == 0)
 		return readinessChanged || acceptedImage(before) != acceptedImage(after)
-	}}
+	})
 }
 
 // acceptedImage returns the Ceph image in the cluster's status, which is the one that the daemons are to run, or "".
 func acceptedImage(cl *cephv1.CephCluster) string {
-	if v := cl.Status.CephVersion; v != nil {
-		return v.Image
-	}
-	return ""
+	return ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Image
 }
 
 // isDaemon reports whether app is a Ceph daemon, which produces crash dumps and perf counters.
@@ -135,6 +122,14 @@ type Observed struct {
 	Sets []Set
 }
 
+// hostLabel returns the label to which a node daemon is pinned, or "" if the node is gone or lacks it.
+func (s *Observed) hostLabel(node string) string {
+	if object := s.Nodes[node]; object != nil {
+		return object.Labels[corev1.LabelHostname]
+	}
+	return ""
+}
+
 // New implements kit.Controller.
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
@@ -168,8 +163,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			return Observed{}, err
 		}
 	}
-	err = c.readCephUsers(ctx, cl, cluster.Ceph, &observed)
-	return observed, err
+	readCephUsers(ctx, cl, cluster.Ceph, &observed)
+	return observed, nil
 }
 
 // rolloutBatch is how many node daemons restart together, once the first one has shown that the update works.
@@ -254,8 +249,7 @@ func (c *Controller) readDeployments(ctx context.Context, cl *cephv1.CephCluster
 		}
 
 		lacksDeployment := func(node string) bool {
-			object := observed.Nodes[node]
-			return object != nil && object.Labels[corev1.LabelHostname] != "" && kind.deployments[deploymentName(node, kind.name(node), kind.deployments)] == nil
+			return observed.hostLabel(node) != "" && kind.deployments[deploymentName(node, kind.name(node), kind.deployments)] == nil
 		}
 		if !kind.enabled || observed.Facts == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(observed.Daemons)), lacksDeployment) {
 			continue
@@ -324,7 +318,7 @@ func (c *Controller) readServiceMonitors(ctx context.Context, cl *cephv1.CephClu
 }
 
 // readCephUsers asks Ceph for the users that are needed and have no Secret yet.
-func (c *Controller) readCephUsers(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
+func readCephUsers(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) {
 	for _, user := range usersWithoutSecret(cl, *observed) {
 		entity, err := auth.New(commander).Get(ctx, user.Entity)
 		switch {
@@ -332,10 +326,9 @@ func (c *Controller) readCephUsers(ctx context.Context, cl *cephv1.CephCluster, 
 			observed.Users = append(observed.Users, entity)
 		case !ceph.NotFound(err):
 			observed.Unreachable = err.Error()
-			return nil
+			return
 		}
 	}
-	return nil
 }
 
 // Teardown implements kit.Controller. All objects are garbage-collected with the CephCluster.

@@ -148,15 +148,13 @@ func enabledDaemons(cl *cephv1.CephCluster, observed Observed) (crash, metrics, 
 func usersWithoutSecret(cl *cephv1.CephCluster, observed Observed) []cephx.User {
 	crash, _, exporters := enabledDaemons(cl, observed)
 	var need []cephx.User
-	for _, daemon := range []struct {
-		on   bool
-		user cephx.User
-	}{{crash, spec.CrashUser()}, {exporters, spec.ExporterUser()}} {
-		if daemon.on && observed.KeyVersions[daemon.user.Secret] == "" {
-			need = append(need, daemon.user)
-		}
+	if crash {
+		need = append(need, spec.CrashUser())
 	}
-	return need
+	if exporters {
+		need = append(need, spec.ExporterUser())
+	}
+	return slices.DeleteFunc(need, func(user cephx.User) bool { return observed.KeyVersions[user.Secret] != "" })
 }
 
 // planUsers creates the missing Ceph users and their Secrets.
@@ -225,13 +223,13 @@ func syncDeployments(observed Observed, enabled, ready bool, live map[string]*ap
 	wanted := map[string]bool{}
 	if ready {
 		for _, node := range slices.Sorted(maps.Keys(observed.Daemons)) {
-			object := observed.Nodes[node]
-			if object == nil || object.Labels[corev1.LabelHostname] == "" {
+			host := observed.hostLabel(node)
+			if host == "" {
 				continue
 			}
 			name := deploymentName(node, kind.name(node), live)
 			wanted[name] = true
-			place := spec.Place{Node: node, Host: object.Labels[corev1.LabelHostname], Tolerations: tolerations(observed.Daemons[node])}
+			place := spec.Place{Node: node, Host: host, Tolerations: tolerations(observed.Daemons[node])}
 			kind.addDesired(place, live[name], set)
 		}
 	}

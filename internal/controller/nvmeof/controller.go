@@ -208,8 +208,8 @@ func (c controller) observeAdoptedImage(ctx context.Context, observed *state, _ 
 		if err != nil {
 			return err
 		}
-		if deployment != nil && observed.adoptedImage == "" {
-			observed.adoptedImage = inheritedImage(deployment)
+		if deployment != nil {
+			observed.adoptedImage = cmp.Or(observed.adoptedImage, inheritedImage(deployment))
 		}
 	}
 	return nil

@@ -351,10 +351,8 @@ func (s state) tokenSecret() string { return "pool-peer-token-" + s.Pool.Name }
 
 // peerKey returns the key in this cluster's token, which is empty until the user exists.
 func (s state) peerKey() ceph.Secret {
-	if i := slices.IndexFunc(s.Entities, func(e auth.Entity) bool { return e.Name == "client."+peerClient }); i >= 0 {
-		return s.Entities[i].Key
-	}
-	return ceph.Secret{}
+	user, _ := auth.Find(s.Entities, "client."+peerClient)
+	return user.Key
 }
 
 // planToken creates the Ceph user for peers and publishes this cluster's token in two Secrets: one named after the pool, and

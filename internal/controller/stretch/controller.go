@@ -36,8 +36,8 @@ func Options() kit.Options {
 
 // gate lets the controller run only for a bootstrapped stretch cluster with a valid spec.
 func gate(obj kit.Object) *kit.Plan {
-	cl, ok := obj.(*cephv1.CephCluster)
-	if !ok || !cl.Spec.IsStretchCluster() || cl.Spec.External.Enable {
+	cl := obj.(*cephv1.CephCluster)
+	if !cl.Spec.IsStretchCluster() || cl.Spec.External.Enable {
 		return &kit.Plan{NotApplicable: true, Conditions: []kit.Condition{{Type: names.ConditionStretchDegraded}}}
 	}
 	if err := zones.Validate(&cl.Spec); err != nil {

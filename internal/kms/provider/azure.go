@@ -12,6 +12,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 	"github.com/Azure/azure-sdk-for-go/sdk/security/keyvault/azsecrets"
+	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/kms"
 )
@@ -75,9 +76,7 @@ func (a *azure) Get(ctx context.Context, ref kms.Ref) (key, id string, err error
 	if err != nil {
 		return "", "", a.translateError(err)
 	}
-	if got.Value != nil {
-		key = *got.Value
-	}
+	key = ptr.Deref(got.Value, "")
 
 	// The secret is either the key itself, or a JSON object with the key in a field of the secret's name. The provider
 	// azure-kv of libopenstorage/secrets writes the JSON form, and also reads the plain one.

@@ -120,14 +120,11 @@ func (k *ibm) Get(ctx context.Context, ref kms.Ref) (key, id string, err error) 
 }
 
 func (k *ibm) Put(ctx context.Context, name, key string) error {
-	body, err := json.Marshal(map[string]any{
+	body, _ := json.Marshal(map[string]any{ // plain values always encode
 		"metadata":  map[string]any{"collectionType": ibmKeyType, "collectionTotal": 1},
 		"resources": []any{map[string]any{"type": ibmKeyType, "name": name, "aliases": []string{name}, "extractable": true, "payload": key}},
 	})
-	if err != nil {
-		return err
-	}
-	_, err = k.call(ctx, http.MethodPost, "", body)
+	_, err := k.call(ctx, http.MethodPost, "", body)
 	return err
 }
 
