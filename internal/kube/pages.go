@@ -21,8 +21,16 @@ const pageSize = 500
 
 // Each calls visit for every object of the kind of the empty list, reading one page at a time. Use it for kinds
 // whose number the operator does not control, such as PersistentVolumes. live must be the API server.
-// Like List, it leaves out the pods that FilterPods removes.
+// Like List, it leaves out managedFields, and the pods that FilterPods removes.
 func Each[T client.Object](ctx context.Context, live client.Reader, empty client.ObjectList, visit func(T), opts ...client.ListOption) error {
+	return EachWithManagers(ctx, live, empty, func(obj T) {
+		obj.SetManagedFields(nil)
+		visit(obj)
+	}, opts...)
+}
+
+// EachWithManagers is Each with managedFields, for objects that may have to be created again.
+func EachWithManagers[T client.Object](ctx context.Context, live client.Reader, empty client.ObjectList, visit func(T), opts ...client.ListOption) error {
 	_, err := eachPage(pagesOf(ctx, live, empty, opts), func(item runtime.Object) error {
 		obj, ok := item.(T)
 		if !ok {
@@ -32,7 +40,6 @@ func Each[T client.Object](ctx context.Context, live client.Reader, empty client
 			return nil
 		}
 
-		obj.SetManagedFields(nil)
 		visit(obj)
 		return nil
 	})

@@ -457,13 +457,21 @@ const (
 	// +on=PersistentVolume, ObjectBucket +setBy=operator, user +see=guides/undelete.md
 	ExpiresAtAnnotation = Prefix + "expires-at"
 
-	// UndeletingAnnotation names the PVC that an unfinished undelete creates, as namespace/name. The volume does not
-	// expire meanwhile.
+	// UndeletingAnnotation names the PVC that an unfinished undelete or swap gives the volume to, as namespace/name. The volume
+	// does not expire meanwhile.
 	// +on=PersistentVolume +setBy=plugin
 	UndeletingAnnotation = Prefix + "undeleting"
 
-	// UndeletedFromAnnotation names the deleted PVC whose volume this PVC received, as namespace/name.
-	// +on=PersistentVolumeClaim +setBy=plugin
+	// ReclaimPolicyAnnotation is the reclaim policy that the volume gets when that undelete or swap finishes.
+	// +on=PersistentVolume +setBy=plugin
+	ReclaimPolicyAnnotation = Prefix + "reclaim-policy"
+
+	// SavedPVCAnnotation holds a deleted PVC as JSON, so that an undelete or swap can create it again as its owner knows it.
+	// +on=PersistentVolume +setBy=operator, plugin
+	SavedPVCAnnotation = Prefix + "saved-pvc"
+
+	// UndeletedFromAnnotation names the PVC that the volume had before an undelete or swap, as namespace/name.
+	// +on=PersistentVolume, PersistentVolumeClaim +setBy=plugin
 	UndeletedFromAnnotation = Prefix + "undeleted-from"
 )
 

@@ -9,7 +9,7 @@
 //
 // After every write, the object or its copy exists.
 //
-// Successor and ReturnFields say what a recreated object of any kind looks like. The kubectl plugin uses them too.
+// Create does the last step for the kubectl plugin's commands, with an object of any kind.
 package recreate
 
 import (
@@ -99,7 +99,7 @@ func (o Objects) begin(ctx context.Context, obj kit.Object) (kit.Action, error) 
 
 	// A terminating namespace, a quota or a policy would refuse the new object once the old one is gone. While the
 	// old one exists, a dry run that passes them all fails with AlreadyExists.
-	if !apierrors.IsAlreadyExists(kit.DryRunCreate(ctx, Successor(live))) {
+	if !apierrors.IsAlreadyExists(kit.DryRunCreate(ctx, successor(live))) {
 		return nil, nil
 	}
 
@@ -188,32 +188,10 @@ func (o Objects) read(ctx context.Context, kind, name string) (*unstructured.Uns
 	return u, err
 }
 
-// Successor returns the object to create in place of was, the deleted object. Once it exists, ReturnFields must be applied
-// to it.
-func Successor(was *unstructured.Unstructured) *unstructured.Unstructured {
-	next := was.DeepCopy()
-	for _, name := range []string{"uid", "resourceVersion", "generation", "creationTimestamp",
-		"deletionTimestamp", "deletionGracePeriodSeconds", "managedFields"} {
-		unstructured.RemoveNestedField(next.Object, "metadata", name)
-	}
-	if was.GetAnnotations()[names.KeyOwnerAnnotation] == string(was.GetUID()) {
-		// The annotation holds the old object's UID, which the successor will not have. Without it, the successor becomes the owner.
-		unstructured.RemoveNestedField(next.Object, "metadata", "annotations", names.KeyOwnerAnnotation)
-	}
-	return next
-}
-
-// ReturnFields gives each field of a created Successor back to the manager that had it in was. Otherwise the user's tool
-// would conflict with the creator when it changes a field, and could not remove one. It must be a write of its own,
-// because a creation assigns every field to the creator.
-func ReturnFields(created, was *unstructured.Unstructured) {
-	created.SetManagedFields(was.GetManagedFields())
-}
-
 // restore returns the action that creates the successor of original, and then finishes the recreation.
 func restore(original *unstructured.Unstructured, saved *corev1.Secret) kit.Action {
 	create := kit.WithEvent{
-		Then:  kit.Patch{What: "creating " + kit.Name(original), To: Successor(original)},
+		Then:  kit.Patch{What: "creating " + kit.Name(original), To: successor(original)},
 		Event: kit.Event{Warning: true, Reason: "Recreated", Message: kit.Name(original) + " was deleted, and has been recreated because the cluster needs it"},
 	}
 	return kit.Sequence{What: "restoring " + kit.Name(original), Steps: []kit.Action{create, finish(original, saved)}}
@@ -221,8 +199,8 @@ func restore(original *unstructured.Unstructured, saved *corev1.Secret) kit.Acti
 
 // finish returns each field to its previous manager, and deletes the copy.
 func finish(original *unstructured.Unstructured, saved *corev1.Secret) kit.Action {
-	managers := kit.Edit("restoring the field managers of "+kit.Name(original), Successor(original), func(u *unstructured.Unstructured) {
-		ReturnFields(u, original)
+	managers := kit.Edit("restoring the field managers of "+kit.Name(original), successor(original), func(u *unstructured.Unstructured) {
+		returnFields(u, original)
 	})
 	release := kit.Edit("releasing "+kit.Name(saved), saved, func(s *corev1.Secret) { s.Finalizers = nil })
 	managers.Unconditional = true

@@ -18,6 +18,7 @@ import (
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/recreate"
 	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
@@ -155,7 +156,7 @@ func (u *undo) choose(ctx context.Context, kind, name string) (stillDeleted []*r
 		// that it does not fail the command. A resource that the user named, that is in the command's namespace or whose CRD
 		// is being deleted is never left out.
 		required := kind != "" || r.Old.GetNamespace() == u.namespace || losingCRD.Has(r.Old.GetKind())
-		if slices.Contains(chosen, r) && (required || u.tryCreate(ctx, r) == nil) {
+		if slices.Contains(chosen, r) && (required || recreate.DryRun(ctx, u.p.Client, u.successor(r)) == nil) {
 			u.restorations = append(u.restorations, r)
 		} else {
 			stillDeleted = append(stillDeleted, r)
@@ -375,7 +376,7 @@ func (u *undo) prepare(ctx context.Context) ([]*restoration, error) {
 		if losingCRD.Has(r.Old.GetKind()) {
 			continue
 		}
-		if err := u.tryCreate(ctx, r); err != nil {
+		if err := recreate.DryRun(ctx, u.p.Client, u.successor(r)); err != nil {
 			return nil, fmt.Errorf("%s could not be created again: %w", u.describe(r.Old), err)
 		}
 	}

@@ -41,6 +41,9 @@ const (
 
 	// restoring is the value of names.DoNotReconcileLabel on a resource that is being restored.
 	restoring = "restoring"
+
+	// creator is the field manager that creates the new resources.
+	creator = "castellan-restore-deleted"
 )
 
 // restoration is one resource to recreate.
@@ -195,10 +198,10 @@ func (u *undo) restores(uid types.UID) bool {
 	return slices.ContainsFunc(u.restorations, func(r *restoration) bool { return r.Old.GetUID() == uid })
 }
 
-// successor returns the copy of a resource that is to be created. The copy is paused, because the operator must not reconcile
+// successor returns the copy of a resource for recreate.Create. The copy is paused, because the operator must not reconcile
 // it before it has its dependents and its status, which records what it owns in Ceph.
 func (u *undo) successor(r *restoration) *resource {
-	next := recreate.Successor(r.Old)
+	next := r.Old.DeepCopy()
 	next.SetLabels(labels.Merge(next.GetLabels(), labels.Set{names.DoNotReconcileLabel: restoring}))
 
 	// These would let the next deletion destroy data.
@@ -241,12 +244,6 @@ func removeDeletionFromStatus(obj *resource) {
 		})
 		_ = unstructured.SetNestedSlice(obj.Object, entries, "status", list) // the path exists
 	}
-}
-
-// tryCreate reports why the successor would be refused. While the old object exists, a dry run that passes everything
-// else fails with AlreadyExists.
-func (u *undo) tryCreate(ctx context.Context, r *restoration) error {
-	return client.IgnoreAlreadyExists(u.p.Client.Create(ctx, u.successor(r), client.DryRunAll))
 }
 
 // pause sets names.DoNotReconcileLabel on the resources to restore. It also pauses two groups that must not see them absent,
@@ -361,21 +358,15 @@ func (u *undo) createNew(ctx context.Context) error {
 	c := u.p.Client
 	for _, r := range u.restorations {
 		err := u.p.Await(ctx, func(ctx context.Context) (string, error) {
-			err := c.Create(ctx, u.successor(r))
+			var err error
+			r.created, _, err = recreate.Create(ctx, c, u.successor(r), creator)
 			if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
 				return "the API server to serve the CRD of " + r.Old.GetKind(), nil
 			}
-			return "", client.IgnoreAlreadyExists(err)
+			return "", err
 		})
 		if err != nil {
 			return fmt.Errorf("creating %s, which you can give up by deleting %s: %w", u.describe(r.Old), kit.Name(r.saved), err)
-		}
-
-		// Keep the status that the copy should have, before Get overwrites the copy with what the API server has stored.
-		r.created = u.successor(r)
-		status := r.created.Object["status"]
-		if err := c.Get(ctx, client.ObjectKeyFromObject(r.created), r.created); err != nil {
-			return err
 		}
 		if r.HasStatus {
 			continue
@@ -385,7 +376,7 @@ func (u *undo) createNew(ctx context.Context) error {
 		if err := u.setPause(ctx, r.created, restoring); err != nil {
 			return err
 		}
-		if status != nil {
+		if status := u.successor(r).Object["status"]; status != nil {
 			if err := u.setStatus(ctx, r.created, status); err != nil {
 				return err
 			}
@@ -463,14 +454,12 @@ func (r *restoration) referToNew(obj *resource) error {
 	return nil
 }
 
-// resume hands the new resources back to the operator and to the tools that managed their fields. It then lets the
-// other deletions go on.
+// resume hands the new resources back to the operator. It then lets the other deletions go on.
 func (u *undo) resume(ctx context.Context) error {
 	for _, r := range u.restorations {
 		err := cli.Edit(ctx, u.p.Client, r.created, func(created *resource) error {
 			if created.GetLabels()[names.DoNotReconcileLabel] == restoring { // otherwise an earlier run has resumed it
 				created.SetLabels(r.Old.GetLabels())
-				recreate.ReturnFields(created, r.Old)
 			}
 			return nil
 		})

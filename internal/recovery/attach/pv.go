@@ -45,11 +45,9 @@ func newPV(name string, volume provisioned.Volume, class Class, owner types.Name
 		Labels:      map[string]string{names.RestoredLabel: "true"},
 		Annotations: map[string]string{ProvisionedBy: class.Provisioner},
 		Spec: corev1.PersistentVolumeSpec{
-			Capacity:                      corev1.ResourceList{corev1.ResourceStorage: *resource.NewQuantity(int64(cmp.Or(volume.Size, unlimited)), resource.BinarySI)},
-			ClaimRef:                      &corev1.ObjectReference{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: owner.Namespace, Name: owner.Name},
-			PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimRetain,
-			StorageClassName:              class.Name,
-			MountOptions:                  class.MountOptions,
+			Capacity:         corev1.ResourceList{corev1.ResourceStorage: *resource.NewQuantity(int64(cmp.Or(volume.Size, unlimited)), resource.BinarySI)},
+			StorageClassName: class.Name,
+			MountOptions:     class.MountOptions,
 			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{
 				Driver: class.Provisioner, VolumeHandle: volumeHandle, VolumeAttributes: attributesOf(volume, class, volumeHandle),
 				ControllerPublishSecretRef: secret("controller-publish"), ControllerExpandSecretRef: secret("controller-expand"),
@@ -57,6 +55,8 @@ func newPV(name string, volume provisioned.Volume, class Class, owner types.Name
 			}},
 		},
 	}
+
+	volumes.Reserve(pv, owner)
 
 	if deletion := secret("provisioner"); deletion != nil {
 		pv.Annotations["volume.kubernetes.io/provisioner-deletion-secret-name"] = deletion.Name

@@ -51,8 +51,8 @@ type Archive struct {
 	// CephVersion is the CephCluster's status.version.version.
 	CephVersion string `json:"cephVersion"`
 
-	// Objects are as the API server returned them, with status, UID and owners, but without managed fields and
-	// resourceVersion. They are sorted by kind, namespace and name.
+	// Objects are as the API server returned them, with status, UID and owners, but without resourceVersion. Their managed
+	// fields may be missing. They are sorted by kind, namespace and name.
 	Objects []*unstructured.Unstructured `json:"objects"`
 	// Omitted names the kinds and Secrets that a scheduled backup could not read outside the cluster's namespace, and
 	// the objects of applications that exceed lenient.MaxSize.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -66,12 +67,20 @@ type collector struct {
 	omitted    sets.Set[string]
 }
 
+// maxManagersSize limits the bytes of one object's managedFields, with which a tenant could make the backup too large. A restore
+// can do without them.
+const maxManagersSize = 64 << 10
+
 func (c *collector) add(u *object) {
-	if mayHold(u) {
-		u.SetManagedFields(nil)
-		u.SetResourceVersion("")
-		c.objects[idOf(u)] = u
+	if !mayHold(u) {
+		return
 	}
+
+	if managers, _ := json.Marshal(nested(u.Object, "metadata", "managedFields")); len(managers) > maxManagersSize { // it was decoded from JSON
+		u.SetManagedFields(nil)
+	}
+	u.SetResourceVersion("")
+	c.objects[idOf(u)] = u
 }
 
 func (c *collector) has(kind, namespace, name string) bool {
@@ -87,7 +96,7 @@ func (c *collector) addedOfKind(kind string) []*object {
 func (c *collector) addMatching(ctx context.Context, apiVersion, kind, namespace string, keep filter) error {
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(schema.FromAPIVersionAndKind(apiVersion, kind+"List"))
-	err := kube.Each(lenient.AsStored(ctx), c.Live, list, func(obj *object) {
+	err := kube.EachWithManagers(lenient.AsStored(ctx), c.Live, list, func(obj *object) {
 		if !keep(obj) {
 			return
 		}

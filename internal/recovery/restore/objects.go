@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,10 +25,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/record"
+	"github.com/castellan-storage/castellan/internal/kit/recreate"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/kube/lenient"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/recovery/attach"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 	"github.com/castellan-storage/castellan/internal/recovery/restore/plan"
 )
@@ -199,15 +201,12 @@ const creator = "castellan-restore"
 // createObject creates an object with its status, and returns its UID. A live object of the same name is used instead, unless
 // plan.Conflict objects.
 func (r *run) createObject(ctx context.Context, want *unstructured.Unstructured) (types.UID, error) {
-	live := want.DeepCopy()
-	if err := r.Client.Create(ctx, live, client.FieldOwner(creator)); err != nil {
-		// The object is looked up after any error, not only AlreadyExists: validation, policies and quotas run before the API
-		// server notices that the name is taken.
-		live = reference(want)
-		if r.Client.Get(ctx, client.ObjectKeyFromObject(want), live) != nil {
-			return "", err
-		}
+	live, existed, err := recreate.Create(ctx, r.Client, want, creator)
+	if err != nil {
+		return "", err
+	}
 
+	if existed {
 		if err := plan.Conflict(want, live); err != nil {
 			return "", err
 		}
@@ -242,10 +241,7 @@ func (r *run) takeOver(ctx context.Context, want, live *unstructured.Unstructure
 
 	// A pending PVC is pinned to the old volume, because a PVC that names its volume is never provisioned.
 	case "PersistentVolumeClaim":
-		return cli.Edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
-			volume, _, _ := unstructured.NestedString(want.Object, "spec", "volumeName")
-			return cmp.Or(plan.Conflict(want, live), unstructured.SetNestedField(live.Object, volume, "spec", "volumeName"))
-		})
+		return attach.Pin(ctx, r.Client, client.ObjectKeyFromObject(live), fieldpath.String(want, "spec", "volumeName"))
 	}
 	return nil
 }
@@ -272,16 +268,11 @@ func TryObjects(ctx context.Context, kubeClient client.Client, archive *backup.A
 
 // tryObject creates an object as a dry run. The cluster is still alive, so the errors that only come from that are ignored.
 func tryObject(ctx context.Context, kubeClient client.Client, obj *unstructured.Unstructured) error {
-	err := kubeClient.Create(ctx, withOwners(obj, nil), client.DryRunAll)
-	namespaceGone := apierrors.IsNotFound(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
-	// The API server checks the name last, so AlreadyExists means that all other checks have passed.
-	if err == nil || apierrors.IsAlreadyExists(err) || namespaceGone {
-		return nil
+	err := recreate.DryRun(ctx, kubeClient, withOwners(obj, nil))
+	if apierrors.IsNotFound(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+		return nil // the namespace is gone
 	}
-
-	// The quota is checked before the name, so it counts an existing object twice. Only the text identifies its refusal.
-	overQuota := apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota")
-	if overQuota && kubeClient.Get(ctx, client.ObjectKeyFromObject(obj), reference(obj)) == nil {
+	if recreate.OverQuota(err) && kubeClient.Get(ctx, client.ObjectKeyFromObject(obj), reference(obj)) == nil {
 		return nil
 	}
 	return err

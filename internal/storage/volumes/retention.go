@@ -55,11 +55,6 @@ func Deleted(pv *corev1.PersistentVolume) bool {
 	return pv.Status.Phase == corev1.VolumeReleased && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID != ""
 }
 
-// Reserved reports whether the volume waits for a PVC of a certain name, and has not been bound to it.
-func Reserved(pv *corev1.PersistentVolume) bool {
-	return pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == ""
-}
-
 // Claim returns the volume's present or last PVC as namespace/name, or "".
 func Claim(pv *corev1.PersistentVolume) string {
 	if ref := pv.Spec.ClaimRef; ref != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
 // convert edits a saved object into the one to create. It returns false if the object must not be created.
@@ -101,13 +102,12 @@ func (p *Plan) convertPVC(pvc object, hosts map[string]string) {
 // trimMetadata removes what the API server and the volume controllers set, and the annotations that request
 // something destructive or disruptive: the user may have withdrawn such a request after the backup.
 func trimMetadata(obj object) {
-	remove(obj, "metadata resourceVersion", "metadata generation", "metadata creationTimestamp", "metadata managedFields",
+	remove(obj, "metadata resourceVersion", "metadata generation", "metadata creationTimestamp",
 		"metadata deletionTimestamp", "metadata deletionGracePeriodSeconds")
-	for _, key := range []string{
+	for _, key := range append(volumes.BindingAnnotations(),
 		names.ForceDeletionAnnotation, names.TeardownAnnotation, names.DiscardKeyAnnotation, names.DiscardPVCVersionAnnotation, names.UseDisksAnnotation,
 		names.ExpiresAtAnnotation, names.StopAnnotation, names.StopStateAnnotation, names.NodeMaintenanceAnnotation,
-		"pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller", "volume.kubernetes.io/selected-node",
-	} {
+	) {
 		remove(obj, "metadata annotations "+key)
 	}
 }
@@ -244,17 +244,17 @@ func (p *Plan) osdOn(pvc object, hosts map[string]string) *wire.OSD {
 		return nil
 	}
 
-	volumes := recorded.Volumes
-	if volumes == nil {
+	stored := recorded.Volumes
+	if stored == nil {
 		return nil
 	}
 
-	if newHost := hosts[volumes.Host]; newHost != "" {
+	if newHost := hosts[stored.Host]; newHost != "" {
 		// The trailing spaces make only a whole hostname match.
-		oldEntry := "host=" + podspec.HostLabel(volumes.Host) + " "
+		oldEntry := "host=" + podspec.HostLabel(stored.Host) + " "
 		newEntry := "host=" + podspec.HostLabel(newHost) + " "
-		volumes.Location = strings.TrimSpace(strings.Replace(volumes.Location+" ", oldEntry, newEntry, 1))
-		volumes.Host = newHost
+		stored.Location = strings.TrimSpace(strings.Replace(stored.Location+" ", oldEntry, newEntry, 1))
+		stored.Host = newHost
 	}
 	return &recorded
 }
