@@ -66,7 +66,7 @@ spec:
       message: the operator does not change a volume that a user has retained
     - expression: >-
         [object, oldObject].all(o, dyn(o).spec.all(k, k == 'persistentVolumeReclaimPolicy' || dyn(object).spec[?k] == dyn(oldObject).spec[?k])) &&
-        [object, oldObject].all(o, o.metadata.?annotations.orValue({}).all(k, k in ["castellan.ceph.io/expires-at","castellan.ceph.io/undeleting"] ||
+        [object, oldObject].all(o, o.metadata.?annotations.orValue({}).all(k, k in ["castellan.ceph.io/expires-at","castellan.ceph.io/undeleting","castellan.ceph.io/saved-pvc"] ||
         object.metadata.?annotations[?k] == oldObject.metadata.?annotations[?k])) &&
         [object, oldObject].all(o, o.metadata.?labels.orValue({}).all(k, k in ["castellan.ceph.io/retention","castellan.ceph.io/deleted-pvc"] ||
         object.metadata.?labels[?k] == oldObject.metadata.?labels[?k])) &&

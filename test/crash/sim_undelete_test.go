@@ -152,7 +152,7 @@ func (s *simulation) runUndelete(p *plugin.Plugin, key kit.Key, name string) err
 func (s *simulation) undelete(pick int) error {
 	var deleted []*corev1.PersistentVolume
 	for _, pv := range s.appVolumes() {
-		if volumes.Deleted(pv) {
+		if volumes.Deleted(pv) || volumes.Reserved(pv) {
 			deleted = append(deleted, pv)
 		}
 	}
@@ -166,7 +166,7 @@ func (s *simulation) undelete(pick int) error {
 	p := &plugin.Plugin{Client: s.store.Failing(func(verb, _ string, _ kit.Key) error {
 		if verb != "get" && verb != "list" {
 			writes++
-			if writes == among(pick/2, 0, 0, 3, 4) { // 0 interrupts nothing
+			if writes == among(pick/2, 0, 0, 3, 5) { // 0 interrupts nothing
 				return errors.New("interrupted")
 			}
 		}
@@ -177,7 +177,7 @@ func (s *simulation) undelete(pick int) error {
 	switch promised := s.operator.Now().Before(s.claims.keepUntil[pv.Name]); {
 	case err == nil || strings.Contains(err.Error(), "interrupted"):
 		s.claims.keepUntil[pv.Name] = forever
-	case promised && !strings.Contains(err.Error(), "again: choose another name"):
+	case promised && !strings.Contains(err.Error(), "again: choose another name") && !strings.Contains(err.Error(), "is reserved for PVC"):
 		return fmt.Errorf("rule undelete-works: the undelete failed within the retention time: %w", err)
 	}
 	return nil
@@ -193,6 +193,8 @@ func (s *simulation) moveVolumes() error {
 		pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](s.ctx, s.client, kit.Key{Namespace: ref.Namespace, Name: ref.Name})
 		if pvc != nil && pvc.UID == ref.UID {
 			phase = corev1.VolumeBound
+		} else if volumes.Reserved(pv) {
+			phase = corev1.VolumeAvailable
 		}
 		switch {
 		case err != nil:

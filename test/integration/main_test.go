@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 	ctrl.SetLogger(logger)
 	defer server.Stop()
 	defer csiServer.Stop()
+	defer stopControlledServer()
 	defer stopCSIManager()
 	m.Run()
 }

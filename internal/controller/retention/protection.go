@@ -23,7 +23,7 @@ import (
 )
 
 // This file has the controller of PVCs. It protects a PVC in use by giving it a finalizer, and its volume a label with the
-// retention time. When a protected PVC is deleted, it sets the volume to Retain and then removes the finalizer.
+// retention time. When a protected PVC is deleted, it sets the volume to Retain, saves the PVC on it, and removes the finalizer.
 
 // PVCs is a cache of the PVCs of all namespaces. The manager's cache has only the operator's own PVCs.
 type PVCs struct {
@@ -94,6 +94,8 @@ type protection struct {
 	overLimit bool
 	// temporaryFor is how much longer the volume is not protected, because it seems to be a temporary copy.
 	temporaryFor time.Duration
+	// whole is the PVC with all that the cache strips. It is read only if the PVC is protected and deleted, and may be nil.
+	whole *corev1.PersistentVolumeClaim
 	// inputs are the cached objects from which this state was derived. No protection ends if one of them has changed since.
 	inputs []kit.Object
 }
@@ -116,8 +118,17 @@ func deletedWith(pv *volume, pvc *corev1.PersistentVolumeClaim) bool {
 	return ours && bound && pv.DeletionTimestamp == nil && deletesData
 }
 
-// Observe implements kit.Controller. It decides whether the PVC is to be protected, and returns an empty retention if not.
-func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClaim) (state protection, _ error) {
+// Observe implements kit.Controller.
+func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClaim) (protection, error) {
+	state, err := c.readProtection(ctx, pvc)
+	if state.retention != "" && pvc.DeletionTimestamp != nil {
+		state.whole, err = kube.Lookup[corev1.PersistentVolumeClaim](ctx, c.Live, client.ObjectKeyFromObject(pvc))
+	}
+	return state, err
+}
+
+// readProtection decides whether the PVC is to be protected, and returns an empty retention if not.
+func (c protector) readProtection(ctx context.Context, pvc *corev1.PersistentVolumeClaim) (state protection, _ error) {
 	if pvc.Spec.VolumeName == "" {
 		return state, nil
 	}
@@ -291,5 +302,19 @@ func (protector) Teardown(pvc *corev1.PersistentVolumeClaim, state protection) k
 		state.setRetentionLabel(pv)
 		volumes.BeginRetention(pv)
 	})
-	return kit.Plan{IfUnchanged: state.inputs, Do: []kit.Action{retain, removeFinalizer(pvc)}}
+	plan := kit.Plan{IfUnchanged: state.inputs, Do: []kit.Action{retain}}
+
+	// The PVC is saved by a write of its own, because the deletion must go on even if that write is refused, as by the admission
+	// policy of an earlier release. The next reconcile then finds the volume retained, and releases the PVC.
+	if state.whole != nil && state.whole.Size() <= maxSavedSize {
+		save := kit.Edit("saving "+kit.Name(pvc), state.volume, func(pv *volume) { volumes.SavePVC(pv, state.whole) })
+		save.Unconditional = true
+		plan.Do = append(plan.Do, save)
+	}
+
+	plan.Do = append(plan.Do, removeFinalizer(pvc))
+	return plan
 }
+
+// maxSavedSize limits the bytes of a PVC that is saved on its volume, because tenants choose the size, and the cache holds it.
+const maxSavedSize = 16 << 10

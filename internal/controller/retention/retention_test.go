@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"syscall"
@@ -28,6 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/storage/volumes"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
@@ -92,7 +94,9 @@ func parseVolume(text string) *volume {
 
 // describe formats what the controllers change in a volume, for a comparison.
 func describe(pv *volume) string {
-	return fmt.Sprint(pv.Spec.PersistentVolumeReclaimPolicy, pv.Labels, pv.Annotations)
+	annotations := maps.Clone(pv.Annotations)
+	delete(annotations, names.SavedPVCAnnotation) // TestDeletedPVCIsSavedOnItsVolume checks it
+	return fmt.Sprint(pv.Spec.PersistentVolumeReclaimPolicy, pv.Labels, annotations)
 }
 
 // classWith returns a StorageClass with the given retention time. For "off" the class has no such time, and for "deleted" the result is nil.
@@ -358,6 +362,48 @@ func TestProtection(t *testing.T) {
 				must(t, store.Client().Create(t.Context(), class))
 			}
 			expectProtection(t, store, store.Client(), outcome{volume: c.want, finalizer: c.finalizer})
+		})
+	}
+}
+
+// The operator's cache strips a PVC, so the saved one must come from the API server. No deletion waits for that write.
+func TestDeletedPVCIsSavedOnItsVolume(t *testing.T) {
+	key := kit.Key{Namespace: "shop", Name: "data"}
+	for name, c := range map[string]struct {
+		note               string
+		refused, wantSaved bool
+	}{
+		"it is saved":              {note: "from Git", wantSaved: true},
+		"it is too large":          {note: strings.Repeat("x", maxSavedSize)},
+		"a policy refuses to save": {note: "from Git", refused: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store := storeWithPVC(t, "protected", parseVolume(protected), classWith("1h"))
+			pvc := &corev1.PersistentVolumeClaim{}
+			must(t, store.Client().Get(t.Context(), key, pvc))
+			pvc.Annotations = map[string]string{"note": c.note}
+			must(t, errors.Join(store.Client().Update(t.Context(), pvc), store.Client().Delete(t.Context(), pvc)))
+
+			patches := 0
+			operator := store.Failing(func(verb, kind string, _ kit.Key) error {
+				if verb+" "+kind == "patch PersistentVolume" {
+					patches++
+					if c.refused && patches > 1 {
+						return errors.New("denied")
+					}
+				}
+				return nil
+			})
+			cache := editedPVCs{operator, func(pvc *corev1.PersistentVolumeClaim) { StripPVC(pvc) }}
+			expectProtection(t, store, cache, outcome{volume: retained, finalizer: c.refused})
+			expectProtection(t, store, cache, outcome{volume: retained})
+
+			var pv volume
+			must(t, store.Client().Get(t.Context(), kit.Key{Name: "pv"}, &pv))
+			saved := volumes.SavedPVC(&pv, key)
+			if isSaved := saved != nil && saved.Annotations["note"] == c.note; isSaved != c.wantSaved {
+				t.Errorf("the volume has the PVC %v, want it saved whole: %t", saved, c.wantSaved)
+			}
 		})
 	}
 }

@@ -55,6 +55,7 @@ func examples() map[string]string {
 		"volume ls":                 "--deleted",
 		"volume top":                "--by-namespace",
 		"volume undelete":           "data -n shop",
+		"volume swap":               "data --with data-new -n shop",
 		"volume purge":              "replicapool/csi-vol-5f0c6a1e-7d0b-4c55-9a53-0b6f1f1d2c3e",
 		"bucket ls":                 "-n shop",
 		"bucket undelete":           "kept-3f9a1c07be52 --to shop/pictures",

@@ -75,12 +75,12 @@ func (c *connection) openConsumers(cmd *cobra.Command) (consumers []*plugin.Plug
 }
 
 func volumeCmd(c *connection) *cobra.Command {
-	cmd := &cobra.Command{Use: "volume", Short: "Show who uses the storage, and undelete PVCs; -n is the PVCs' namespace"}
+	cmd := &cobra.Command{Use: "volume", Short: "Show who uses the storage, undelete PVCs, and swap their volumes; -n is the PVCs' namespace"}
 	var listQuery volume.Query
 	list := listVolumesCmd(c, &listQuery, &cobra.Command{Use: "ls", Short: "List the size and use of all volumes, also deleted and orphaned ones"})
 	list.Flags().BoolVar(&listQuery.OnlyDeleted, "deleted", false, "list only the volumes that no PVC uses, which can be undeleted or purged")
 	top := listVolumesCmd(c, &volume.Query{Top: true}, &cobra.Command{Use: "top", Short: "List the RBD volumes with the most I/O"})
-	cmd.AddCommand(list, top, undeleteCmd(c), purgeVolumeCmd(c))
+	cmd.AddCommand(list, top, undeleteCmd(c), swapCmd(c), purgeVolumeCmd(c))
 	return cmd
 }
 
@@ -117,13 +117,31 @@ func undeleteCmd(c *connection) *cobra.Command {
 	cmd.SuggestFor = []string{"restore", "recover"}
 	volumeFlag := cmd.Flags().String("volume", "", "the PersistentVolume or STORED_AS, if several volumes have had the PVC")
 	to := cmd.Flags().String("to", "", "NAME or NAMESPACE/NAME of a new or pending PVC (default: the former PVC)")
+	ownerCreates := ownerCreatesFlag(cmd)
 
 	return withTimeoutFlag(2*time.Minute, c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 		deletion, err := c.deletion(cmd, target, args[0], *volumeFlag)
 		if err != nil {
 			return plugin.Outcome{}, err
 		}
+		deletion.OwnerCreates = *ownerCreates
 		return volume.Undelete(ctx, p, deletion, *to)
+	}))
+}
+
+func ownerCreatesFlag(cmd *cobra.Command) *bool {
+	return cmd.Flags().Bool("owner-creates", false, "only reserve the volume, and wait for Git, Helm or a StatefulSet to create the PVC")
+}
+
+func swapCmd(c *connection) *cobra.Command {
+	cmd := &cobra.Command{Use: "swap PVC --with OTHER", Short: "Give a PVC the volume of another PVC, and keep its old volume", Args: cobra.ExactArgs(1)}
+	with := cmd.Flags().String("with", "", "the PVC that gives up its volume and is deleted, or pv/NAME")
+	_ = cmd.MarkFlagRequired("with") // the flag exists
+	ownerCreates := ownerCreatesFlag(cmd)
+
+	return withTimeoutFlag(2*time.Minute, c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+		pvc := plugin.Recipient(args[0], client.ObjectKey{Namespace: target.Namespace})
+		return volume.Swap(ctx, p, pvc, *with, *ownerCreates)
 	}))
 }
 

@@ -79,15 +79,7 @@ func (d Deletion) explainNotFound(ctx context.Context, c client.Reader) error {
 func stillHeld(ctx context.Context, c client.Reader, pvc *corev1.PersistentVolumeClaim, pv *corev1.PersistentVolume) error {
 	key := client.ObjectKeyFromObject(pvc)
 
-	var users []string
-	var pods corev1.PodList
-	_ = c.List(ctx, &pods, client.InNamespace(key.Namespace)) // a failed read only shortens the explanation
-	for i := range pods.Items {
-		if slices.Contains(plugin.PVCsOf(&pods.Items[i]), key) {
-			users = append(users, pods.Items[i].Name)
-		}
-	}
-
+	users, _ := podsUsing(ctx, c, key) // a failed read only shortens the explanation
 	release := "wait until the PVC is gone"
 	if len(users) > 0 {
 		release = "stop pod " + kit.Few(users) + ", which still uses it"
@@ -101,4 +93,14 @@ func stillHeld(ctx context.Context, c client.Reader, pvc *corev1.PersistentVolum
 	retain := fmt.Sprintf(`kubectl patch pv %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, pv.Name)
 	return fmt.Errorf("PVC %s is still being deleted, and its data will be DESTROYED with it: first run `%s`; then %s, and run this command again",
 		key, retain, release)
+}
+
+// podsUsing returns the names of the pods that have a PVC. A pod that has ended counts too, because it holds up the PVC's deletion.
+func podsUsing(ctx context.Context, c client.Reader, pvc client.ObjectKey) (pods []string, _ error) {
+	err := kube.Each(ctx, c, &corev1.PodList{}, func(pod *corev1.Pod) {
+		if slices.Contains(plugin.PVCsOf(pod), pvc) {
+			pods = append(pods, pod.Name)
+		}
+	}, client.InNamespace(pvc.Namespace), kube.WithEndedPods{})
+	return pods, plugin.Explain(err, "listing the pods of namespace "+pvc.Namespace)
 }

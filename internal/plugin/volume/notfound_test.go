@@ -26,6 +26,7 @@ func TestUndeleteOfAPVCThatAPodHolds(t *testing.T) {
 	} {
 		pv := keptVolume("pv", bound)
 		pv.Spec.PersistentVolumeReclaimPolicy = c.policy
+		pv.Annotations[names.UndeletedFromAnnotation] = "shop/data" // it has been undeleted before
 		pvc := &corev1.PersistentVolumeClaim{Namespace: "shop", Name: "data", Finalizers: c.finalizers}
 		pvc.Spec.VolumeName = pv.Name
 		pod := &corev1.Pod{Namespace: "shop", Name: "db-0"}

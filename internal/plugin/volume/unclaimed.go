@@ -30,7 +30,9 @@ type Deletion struct {
 	Cluster string
 	// Consumers are further Kubernetes clusters that use the storage.
 	Consumers []*plugin.Plugin
-	// intoPending lets an undelete give the volume to a PVC that exists and has no volume yet. --to sets it.
+	// OwnerCreates makes an undelete wait for the PVC instead of creating it.
+	OwnerCreates bool
+	// intoPending lets an undelete give the volume to a PVC that exists and has no volume yet. --to and OwnerCreates set it.
 	intoPending bool
 }
 

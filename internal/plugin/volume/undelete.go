@@ -9,102 +9,115 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/csi/provisioned"
-	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/recreate"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/recovery/attach"
 	"github.com/castellan-storage/castellan/internal/storage/usage"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// patchVolume edits pv and patches it. It fails with a conflict if the volume has changed since it was read.
-func patchVolume(ctx context.Context, c client.Client, pv *corev1.PersistentVolume, edit func(*corev1.PersistentVolume)) error {
-	return plugin.Explain(cli.Patch(ctx, c, pv, edit), "changing PersistentVolume "+pv.Name)
-}
-
 // Undelete binds a volume that no PVC uses to a PVC, and waits until they are bound. to is the NAME or NAMESPACE/NAME of a
-// new or pending PVC; "" creates the former PVC again.
+// new or pending PVC; "" stands for the former PVC.
 func Undelete(ctx context.Context, p *plugin.Plugin, d Deletion, to string) (none plugin.Outcome, _ error) {
 	d, err := d.withNamespaceFromName(ctx, p.Client)
 	if err != nil {
 		return none, err
 	}
+	d.intoPending = to != "" || d.OwnerCreates
 
-	found, err := d.find(ctx, p)
+	pv, key, err := d.choose(ctx, p, to)
 	if err != nil {
 		return none, err
 	}
 
-	key, err := d.target(found, to)
-	if err != nil {
-		return none, err
-	}
-	d.intoPending = to != ""
-
-	// From here on, the volume has a PersistentVolume. If none was found, an earlier run may have bound it already.
-	if found != nil {
-		pv := found.pv
-		if pv == nil {
-			pv, err = d.reserveOrphan(ctx, p, *found, key)
-			if err != nil {
-				return none, err
-			}
-		}
-		d.PVC = unclaimed{pv: pv}.claim()
-		d.Volume = pv.Name
-	}
-
+	d.Volume = pv.Name
 	if err := retry.RetryOnConflict(retry.DefaultRetry, func() error { return Rebind(ctx, p, d, key) }); err != nil {
 		return none, err
 	}
 
-	var pvc corev1.PersistentVolumeClaim
-	if err := p.Await(ctx, func(ctx context.Context) (string, error) {
-		if err := p.Client.Get(ctx, key, &pvc); err != nil {
-			return "", err
-		}
-		if pvc.Status.Phase == corev1.ClaimBound {
-			return "", nil
-		}
-		return "Kubernetes to bind PVC " + key.String(), nil
-	}); err != nil {
-		return none, err
+	policy, err := finishOnceBound(ctx, p, pv.Name, key)
+	if err != nil {
+		return none, fmt.Errorf("%w; the volume is kept: run the command again", err)
 	}
 
-	policy, err := Finish(ctx, p.Client, pvc.Spec.VolumeName)
-	return plugin.Done("PVC %s is back, with PersistentVolume %s and the reclaim policy %s.", key, pvc.Spec.VolumeName, policy), err
+	done := plugin.Done("PVC %s is back, with PersistentVolume %s and the reclaim policy %s.", key, pv.Name, policy)
+	if volumes.SavedPVC(pv, key) == nil && to == "" && !d.OwnerCreates {
+		done.Notes = []string{"If Git or Helm has this PVC, see " + names.DocsURL + "guides/undelete.md#if-git-or-helm-has-the-pvc"}
+	}
+	return done, nil
 }
 
-// target returns the PVC that is to get the volume. to is the value of --to. found is nil if no volume was found, as when an
-// earlier run has bound it already.
-func (d Deletion) target(found *unclaimed, to string) (client.ObjectKey, error) {
+// choose returns the PersistentVolume to undelete, which it creates for an orphan, and the PVC that is to get it.
+func (d Deletion) choose(ctx context.Context, p *plugin.Plugin, to string) (*corev1.PersistentVolume, client.ObjectKey, error) {
+	found, findErr := d.find(ctx, p)
+	if found == nil {
+		// An interrupted run can be finished even if Ceph cannot be searched.
+		pv, key, err := d.findUndeleted(ctx, p.Client, to)
+		if err == nil && isHeld(pv, key) {
+			return pv, key, nil
+		}
+		return pv, key, cmp.Or(findErr, err)
+	}
+
+	key, err := d.target(found.claim(), to)
+	if err != nil || found.pv != nil {
+		return found.pv, key, err
+	}
+	pv, err := d.reserveOrphan(ctx, p, *found, key)
+	return pv, key, err
+}
+
+// findUndeleted returns the volume that an earlier run with the same arguments has reserved or bound, and its PVC.
+func (d Deletion) findUndeleted(ctx context.Context, c client.Reader, to string) (found *corev1.PersistentVolume, key client.ObjectKey, _ error) {
+	if err := volumes.Each(ctx, c, func(pv *corev1.PersistentVolume) {
+		former := cmp.Or(pv.Annotations[names.UndeletedFromAnnotation], pv.Annotations[names.UndeletingAnnotation])
+		if _, ours := volumes.Of(pv); !ours || former == "" || !d.selects(former, pv.Name, usage.UUIDOf(pv.Spec.CSI.VolumeHandle)) {
+			return
+		}
+
+		target, err := d.target(plugin.Recipient(former, client.ObjectKey{}), to)
+		if err == nil && target.String() == volumes.Claim(pv) {
+			found, key = pv, target
+		}
+	}); err != nil {
+		return nil, key, err
+	}
+
+	if found == nil {
+		return nil, key, d.explainNotFound(ctx, c)
+	}
+
+	// The undeleted PVC may have been deleted again.
+	pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, c, key)
+	if pvc != nil && pvc.DeletionTimestamp != nil {
+		return nil, key, d.explainNotFound(ctx, c)
+	}
+	return found, key, err
+}
+
+// target returns the PVC that is to get the volume of the PVC former. to is the value of --to.
+func (d Deletion) target(former client.ObjectKey, to string) (client.ObjectKey, error) {
 	key := plugin.Recipient(to, d.PVC)
 
 	// The user has given the volume's name in Ceph, so the PVC's name may come from the volume's record. Its namespace must
 	// not, because a node can forge the record of an orphan. The record must agree with the user's namespace, unless --to
 	// names one.
-	if found != nil && found.claim() != d.PVC && !strings.Contains(to, "/") {
-		key.Name = cmp.Or(to, found.claim().Name)
-		if found.claim().Namespace != key.Namespace || key.Name == "" {
+	if former != d.PVC && !strings.Contains(to, "/") {
+		key.Name = cmp.Or(to, former.Name)
+		if former.Namespace != key.Namespace || key.Name == "" {
 			return key, fmt.Errorf("the volume is not recorded for a PVC in namespace %s: name its new PVC with --to NAMESPACE/NAME", key.Namespace)
 		}
 	}
 
-	switch {
-	case names.ValidKey(key):
-		return key, nil
-	case found == nil && to == "":
-		return key, d.notFound()
+	if !names.ValidKey(key) {
+		return key, fmt.Errorf("%q is not a valid namespace and name of a PVC", key)
 	}
-	return key, fmt.Errorf("%q is not a valid namespace and name of a PVC", key)
+	return key, nil
 }
 
 // reserveOrphan creates the PersistentVolume of an orphan, reserved for the PVC to, as a restore does.
@@ -125,6 +138,10 @@ func (d Deletion) reserveOrphan(ctx context.Context, p *plugin.Plugin, found unc
 		return nil, nameTaken(to)
 	}
 
+	if err := checkNoRival(ctx, p.Client, pv, to); err != nil {
+		return nil, err
+	}
+
 	// An image must have no other PersistentVolume, because two could be mounted at once. A subvolume may be shared.
 	if found.orphan.Filesystem == "" {
 		err := searchEach(ctx, p, d.Consumers, pv, func(search usage.Search, data usage.Data) error { return search.CheckNoVolume(ctx, data) })
@@ -133,6 +150,7 @@ func (d Deletion) reserveOrphan(ctx context.Context, p *plugin.Plugin, found unc
 		}
 	}
 
+	hold(pv, found.claim().String(), to, corev1.PersistentVolumeReclaimRetain)
 	p.Progress("Creating PersistentVolume %s for %s", pv.Name, found.orphan)
 	return pv, plan.Apply(ctx, p.Client)
 }
@@ -143,214 +161,94 @@ func hasLost(pvc *corev1.PersistentVolumeClaim, pv *corev1.PersistentVolume) boo
 	return pvc.Status.Phase == corev1.ClaimLost && pvc.Spec.VolumeName == pv.Name && pvc.DeletionTimestamp == nil
 }
 
-// mayBind reports whether a PVC, which may be nil, exists and names no other volume than pv.
-func mayBind(pvc *corev1.PersistentVolumeClaim, pv *corev1.PersistentVolume) bool {
-	return pvc != nil && (pvc.Spec.VolumeName == "" || pvc.Spec.VolumeName == pv.Name)
-}
-
-// checkNotAwaited fails if a PersistentVolume is reserved for a PVC that is about to bind it.
-func checkNotAwaited(ctx context.Context, c client.Reader, pv *corev1.PersistentVolume) error {
-	if !volumes.Reserved(pv) {
-		return nil
-	}
-
-	key := unclaimed{pv: pv}.claim()
-	pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, c, key)
-	if err != nil {
-		return plugin.Explain(err, "reading PVC "+key.String())
-	}
-	if mayBind(pvc, pv) {
-		return fmt.Errorf("PVC %s is about to bind PersistentVolume %s", key, pv.Name)
-	}
-	return nil
-}
-
 func nameTaken(pvc client.ObjectKey) error {
 	return fmt.Errorf("there is a PVC %s again: choose another name with --to, or delete that PVC if its data is not needed; "+
 		"if it is still pending, --to %[1]s gives it the volume", pvc)
 }
 
-// Finish gives an undeleted volume the reclaim policy that it had before the deletion, and returns that policy. The operator
-// never does this itself, because somebody may have come to rely on the policy Retain of a bound volume.
-func Finish(ctx context.Context, c client.Client, volume string) (corev1.PersistentVolumeReclaimPolicy, error) {
-	var pv corev1.PersistentVolume
-	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		pv = corev1.PersistentVolume{}
-		if err := c.Get(ctx, client.ObjectKey{Name: volume}, &pv); err != nil {
+// Rebind is Undelete without the wait and Finish, for the PersistentVolume d.Volume. It reserves the volume for the PVC to, and
+// creates that PVC. A second run continues after any write.
+func Rebind(ctx context.Context, p *plugin.Plugin, d Deletion, to client.ObjectKey) error {
+	pv, pvc, err := readPair(ctx, p.Client, d.Volume, to)
+	if err != nil {
+		return err
+	}
+
+	if !isBound(pv, pvc) {
+		if err := d.reserve(ctx, p, pv, pvc, to); err != nil {
 			return err
 		}
-		if pv.Annotations[names.UndeletingAnnotation] == "" {
-			return nil // already finished
-		}
-		if pv.Status.Phase != corev1.VolumeBound { // with Delete, the CSI driver would remove it
-			return fmt.Errorf("PersistentVolume %s is %s instead of Bound: run the command again", volume, pv.Status.Phase)
-		}
+	}
+	if !isHeld(pv, to) {
+		return nil // already finished
+	}
 
-		return patchVolume(ctx, c, &pv, func(pv *corev1.PersistentVolume) {
-			// Both labels together show that the operator, and not the owner, has set the policy Retain.
-			if metav1.HasLabel(pv.ObjectMeta, names.DeletedPVCLabel) && metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) {
-				pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimDelete
-			}
-			volumes.ClearDeletion(pv)
-		})
-	})
-	return pv.Spec.PersistentVolumeReclaimPolicy, err
+	if !d.OwnerCreates {
+		if err := createPVC(ctx, p.Client, undeletedPVC(pv, to)); err != nil {
+			return fmt.Errorf("%w; the volume does not expire until this command has succeeded", err)
+		}
+	}
+	_, err = bindOnce(ctx, p.Client, pv.Name, to)
+	return err
 }
 
-// Rebind is Undelete without the wait and Finish. It stops the volume's expiry, creates the PVC, and writes the PVC's UID
-// into the volume's claimRef. The volume is thus never available to another PVC. A second run continues after any of these steps.
-func Rebind(ctx context.Context, p *plugin.Plugin, d Deletion, to client.ObjectKey) error {
-	pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, p.Client, to)
-	if err != nil {
-		return plugin.Explain(err, "reading PVC "+to.String())
-	}
-
-	pv, alreadyRebound, err := findVolume(ctx, p.Client, d, to, pvc)
-	if err != nil {
+// reserve reserves a volume that no PVC uses for the PVC to, and creates its namespace if needed. pvc is that PVC, or nil.
+func (d Deletion) reserve(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentVolume, pvc *corev1.PersistentVolumeClaim, to client.ObjectKey) error {
+	if err := d.checkRecipient(pv, pvc, to); err != nil {
 		return err
 	}
-	if alreadyRebound {
-		return nil
+	if err := checkCanMove(ctx, p.Client, pv, to); err != nil {
+		return err
+	}
+	if !volumes.Deleted(pv) && !volumes.Reserved(pv) {
+		return fmt.Errorf("PersistentVolume %s is still bound to PVC %s: run the command again", pv.Name, volumes.Claim(pv))
 	}
 
-	if pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain || pv.DeletionTimestamp != nil {
-		return fmt.Errorf("the volume of PVC %s is already being removed", d.PVC)
-	}
-
-	// A volume that is reserved for one PVC must not go to another while the first is about to bind it.
-	if d.PVC != to {
-		if err := checkNotAwaited(ctx, p.Client, pv); err != nil {
-			return err
+	// A dry run comes first, so that nothing changes if the API server would refuse the PVC, as for a quota or a terminating
+	// namespace.
+	if pvc == nil && !d.OwnerCreates {
+		err := recreate.DryRun(ctx, p.Client, unstructuredPVC(undeletedPVC(pv, to)))
+		if apierrors.IsNotFound(err) {
+			p.Progress("Creating namespace %s", to.Namespace)
+			err = p.Client.Create(ctx, &corev1.Namespace{Name: to.Namespace})
 		}
-	}
-
-	if pvc == nil {
-		pvc = newPVCFor(pv, to)
-		err = stopExpiryAndCreatePVC(ctx, p, pv, pvc)
-	} else {
-		err = stopExpiryAndPinPVC(ctx, p, pv, pvc)
-	}
-	if err != nil {
-		return err
+		if err != nil {
+			return fmt.Errorf("cannot create PVC %s: %w", to, err)
+		}
 	}
 
 	return patchVolume(ctx, p.Client, pv, func(pv *corev1.PersistentVolume) {
-		if !volumes.Temporary(pv) {
-			delete(pv.Labels, names.DeletedPVCLabel) // Retain is the owner's choice, so Finish must keep it
-		}
-		pv.Spec.ClaimRef = &corev1.ObjectReference{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: to.Namespace, Name: to.Name, UID: pvc.UID}
+		hold(pv, volumes.Claim(pv), to, ownersPolicy(pv))
+		volumes.Reserve(pv, to)
 	})
 }
 
-// findVolume returns the volume to bind to the PVC named to. pvc is that PVC, or nil if it does not exist. There are three
-// cases:
-//   - An earlier run has created the PVC and was interrupted. The result is the volume of that run.
-//   - An earlier run has written the PVC into the volume's claimRef. The result is only alreadyRebound.
-//   - Otherwise exactly one volume must match d, and the PVC must not exist, be a pending one that --to names, or have
-//     lost that volume.
-func findVolume(ctx context.Context, c client.Reader, d Deletion, to client.ObjectKey, pvc *corev1.PersistentVolumeClaim,
-) (_ *corev1.PersistentVolume, alreadyRebound bool, _ error) {
-	createdByUndelete := pvc != nil && pvc.DeletionTimestamp == nil && pvc.Annotations[names.UndeletedFromAnnotation] == d.PVC.String()
-	resuming := createdByUndelete && (d.Volume == "" || d.Volume == pvc.Spec.VolumeName)
-
-	var found []*corev1.PersistentVolume
-	if err := volumes.Each(ctx, c, func(pv *corev1.PersistentVolume) {
-		boundToPVC := pvc != nil && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == pvc.UID
-		if boundToPVC && (resuming || d.Volume == pv.Name) {
-			alreadyRebound = true
-		}
-		if d.matches(pv) {
-			found = append(found, pv)
-		}
-	}); err != nil {
-		return nil, false, err
+// checkRecipient fails if a PVC has the name to, and must not get the volume. That PVC, pvc, may be nil.
+func (d Deletion) checkRecipient(pv *corev1.PersistentVolume, pvc *corev1.PersistentVolumeClaim, to client.ObjectKey) error {
+	if pvc == nil {
+		return nil
 	}
 
-	// The users of the PVC's namespace can forge its annotation, so the volume's annotation must name the PVC too.
-	for _, pv := range found {
-		if resuming && pv.Name == pvc.Spec.VolumeName && pv.Annotations[names.UndeletingAnnotation] == to.String() {
-			return pv, false, nil
-		}
-	}
-	if alreadyRebound {
-		return nil, true, nil
-	}
-
-	// Undelete has made sure that only one volume matches.
-	if len(found) != 1 {
-		return nil, false, d.explainNotFound(ctx, c)
-	}
-	pv := found[0]
-
+	// The users of the namespace can create any PVC, so only the command line or the volume shows that a pending one is meant.
+	isMeant := d.intoPending || isHeld(pv, to)
 	isPending := mayBind(pvc, pv) && pvc.DeletionTimestamp == nil
-	mayTake := isPending && d.intoPending
-	if pvc != nil && !mayTake && !hasLost(pvc, pv) {
-		return nil, false, nameTaken(to)
+	mayTake := isMeant && isPending
+	if !mayTake && !hasLost(pvc, pv) {
+		return nameTaken(to)
 	}
-	return pv, false, nil
+	return checkVolumeMode(pv, pvc)
 }
 
-// newPVCFor returns a PVC that names a volume, and asks for exactly what the volume has.
-func newPVCFor(pv *corev1.PersistentVolume, key client.ObjectKey) *corev1.PersistentVolumeClaim {
-	return &corev1.PersistentVolumeClaim{
-		Namespace: key.Namespace, Name: key.Name, Annotations: map[string]string{names.UndeletedFromAnnotation: volumes.Claim(pv)},
+// undeletedPVC returns the PVC to create for a volume: the deleted PVC if that was saved and had this name, and otherwise one
+// that asks for exactly what the volume has. A PVC of another name must not get the saved labels, for which Argo CD would prune it.
+func undeletedPVC(pv *corev1.PersistentVolume, key client.ObjectKey) *corev1.PersistentVolumeClaim {
+	pvc := cmp.Or(volumes.SavedPVC(pv, key), &corev1.PersistentVolumeClaim{
+		Namespace: key.Namespace, Name: key.Name,
 		Spec: corev1.PersistentVolumeClaimSpec{
-			VolumeName: pv.Name, StorageClassName: new(pv.Spec.StorageClassName), VolumeAttributesClassName: pv.Spec.VolumeAttributesClassName,
+			StorageClassName: new(pv.Spec.StorageClassName), VolumeAttributesClassName: pv.Spec.VolumeAttributesClassName,
 			AccessModes: pv.Spec.AccessModes, VolumeMode: pv.Spec.VolumeMode, Resources: corev1.VolumeResourceRequirements{Requests: pv.Spec.Capacity},
 		},
-	}
-}
-
-// stopExpiryAndCreatePVC annotates the volume as undeleting, and creates the PVC and, if needed, its namespace. A dry run comes
-// first, so that nothing changes if the API server would refuse the PVC, as for a quota or a terminating namespace.
-func stopExpiryAndCreatePVC(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentVolume, pvc *corev1.PersistentVolumeClaim) error {
-	create := []client.Object{pvc}
-	err := p.Client.Create(ctx, pvc.DeepCopy(), client.DryRunAll)
-	if apierrors.IsNotFound(err) { // the namespace does not exist
-		create = []client.Object{&corev1.Namespace{Name: pvc.Namespace}, pvc}
-		err = p.Client.Create(ctx, create[0].DeepCopyObject().(client.Object), client.DryRunAll)
-	}
-	if err != nil {
-		return fmt.Errorf("cannot create %s: %w", kit.Name(create[0]), err)
-	}
-
-	if err := stopExpiry(ctx, p.Client, pv, pvc); err != nil {
-		return err
-	}
-	for _, obj := range create {
-		p.Progress("Creating %s", kit.Name(obj))
-		if err := p.Client.Create(ctx, obj); err != nil {
-			return fmt.Errorf("creating %s: %w; the volume does not expire until this command has succeeded", kit.Name(obj), err)
-		}
-	}
-	return nil
-}
-
-// stopExpiryAndPinPVC annotates the volume as undeleting, and makes a pending PVC wait for it.
-func stopExpiryAndPinPVC(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentVolume, pvc *corev1.PersistentVolumeClaim) error {
-	// Kubernetes does not check the volumeMode of a PVC and a volume that name each other. If a raw block volume were then
-	// mounted as a filesystem, it could be formatted.
-	const defaultMode = corev1.PersistentVolumeFilesystem
-	if mode := ptr.Deref(pv.Spec.VolumeMode, defaultMode); mode != ptr.Deref(pvc.Spec.VolumeMode, defaultMode) {
-		return fmt.Errorf("%s needs the volumeMode %s for this volume", kit.Name(pvc), mode)
-	}
-
-	if err := stopExpiry(ctx, p.Client, pv, pvc); err != nil {
-		return err
-	}
-	if pvc.Spec.VolumeName == pv.Name {
-		return nil
-	}
-	return attach.Pin(ctx, p.Client, client.ObjectKeyFromObject(pvc), pv.Name)
-}
-
-// stopExpiry annotates a volume with the PVC that is to get it. The operator lets no volume with that annotation expire.
-func stopExpiry(ctx context.Context, c client.Client, pv *corev1.PersistentVolume, pvc *corev1.PersistentVolumeClaim) error {
-	to := client.ObjectKeyFromObject(pvc).String()
-	if pv.Annotations[names.UndeletingAnnotation] == to {
-		return nil
-	}
-	return patchVolume(ctx, c, pv, func(pv *corev1.PersistentVolume) {
-		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, names.UndeletingAnnotation, to)
 	})
+	pvc.OwnerReferences = nil // the PVC may have gone with its owner, and would do so again
+	return forVolume(pvc, pv)
 }

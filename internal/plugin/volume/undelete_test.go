@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -68,6 +69,11 @@ func uuidFor(name string) string {
 // bound is a change for keptVolume that makes the volume Bound.
 func bound(pv *corev1.PersistentVolume) { pv.Status.Phase = corev1.VolumeBound }
 
+// reservedFor returns a change for keptVolume that reserves the volume for a PVC in the namespace shop.
+func reservedFor(name string) func(*corev1.PersistentVolume) {
+	return func(pv *corev1.PersistentVolume) { volumes.Reserve(pv, kit.Key{Namespace: "shop", Name: name}) }
+}
+
 // newPlugin returns a plugin without access to Ceph, and its fake API server with these objects.
 func newPlugin(t *testing.T, objects ...client.Object) (*plugin.Plugin, *kittest.Store) {
 	scheme := runtime.NewScheme()
@@ -91,10 +97,12 @@ func TestInterruptedUndeleteNeitherExpiresNorOpensTheVolume(t *testing.T) {
 		dryRunWrite = iota + 1
 		stopExpiryWrite
 		_ // creates the PVC
-		_ // sets the volume's claimRef
+		_ // gives up the PVC's fields
+		_ // writes the PVC's UID into the volume's claimRef
 		noWrite
 	)
 	to := kit.Key{Namespace: "other", Name: "copy"}
+	chosen := Deletion{PVC: shopData.PVC, Volume: "pv"}
 
 	for failing := dryRunWrite; failing <= noWrite; failing++ {
 		p, store := newPlugin(t, keptVolume("pv"))
@@ -111,18 +119,18 @@ func TestInterruptedUndeleteNeitherExpiresNorOpensTheVolume(t *testing.T) {
 		})
 
 		wantSuccess := failing == noWrite
-		if err := Rebind(t.Context(), p, shopData, to); (err == nil) != wantSuccess {
+		if err := Rebind(t.Context(), p, chosen, to); (err == nil) != wantSuccess {
 			t.Fatalf("failing write %d: Rebind returned %v, want success=%t", failing, err, wantSuccess)
 		}
 		pv := readVolume(t, store, "pv")
 		wantExpiry := failing <= stopExpiryWrite
-		if _, expires := volumes.Expiry(pv); expires != wantExpiry || pv.Spec.ClaimRef.UID == "" {
-			t.Errorf("failing write %d: the volume is %+v, want expires=%t and a UID in claimRef", failing, pv, wantExpiry)
+		if _, expires := volumes.Expiry(pv); expires != wantExpiry || !(volumes.Deleted(pv) || volumes.Claim(pv) == to.String()) {
+			t.Errorf("failing write %d: the volume is %+v, want expires=%t, and it released or reserved for its PVC", failing, pv, wantExpiry)
 		}
 
 		// The second run succeeds. While only the PVC is Bound and the volume is not, Finish must refuse.
 		p.Client = store.Client()
-		must(t, Rebind(t.Context(), p, shopData, to))
+		must(t, Rebind(t.Context(), p, chosen, to))
 		var pvc corev1.PersistentVolumeClaim
 		must(t, store.Client().Get(t.Context(), to, &pvc))
 		pvc.Status.Phase = corev1.ClaimBound
@@ -142,8 +150,8 @@ func TestInterruptedUndeleteNeitherExpiresNorOpensTheVolume(t *testing.T) {
 			t.Errorf("the PVC has %q, want %q", got, wantSpec)
 		}
 		pv = readVolume(t, store, "pv")
-		if pv.Spec.ClaimRef.UID != pvc.UID || volumes.Claim(pv) != "other/copy" || len(pv.Annotations) > 0 {
-			t.Errorf("failing write %d: the volume is %+v, want it bound to other/copy and without annotations", failing, pv)
+		if pv.Spec.ClaimRef.UID != pvc.UID || volumes.Claim(pv) != "other/copy" || len(pv.Annotations) != 1 {
+			t.Errorf("failing write %d: the volume is %+v, want it bound to other/copy and annotated only with its former PVC", failing, pv)
 		}
 	}
 }
@@ -180,7 +188,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	newPVC := &corev1.PersistentVolumeClaim{Namespace: "shop", Name: "data", UID: "new"}
 	protecting := &storagev1.StorageClass{Name: "fast", Annotations: map[string]string{names.KeepDeletedAnnotation: "1d"}}
 	// forged is a PVC that a tenant has made to look like the work of an interrupted undelete.
-	forged := newPVCFor(keptVolume("pv"), shopData.PVC)
+	forged := undeletedPVC(keptVolume("pv"), shopData.PVC)
 	reserved := keptVolume("pv", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "" })
 
 	// These are changes for keptVolume. Two volumes with shared have the same image.
@@ -281,6 +289,12 @@ func TestRefusalsChangeNothing(t *testing.T) {
 			objects: []client.Object{reserved, newPVC},
 			run:     undelete("copy"),
 			want:    "is about to bind",
+		},
+		{
+			name:    "another volume is reserved for the name",
+			objects: []client.Object{keptVolume("pv"), keptVolume("rival", reservedFor("copy"))},
+			run:     undelete("copy"),
+			want:    "PersistentVolume rival is reserved for PVC shop/copy too",
 		},
 		{
 			name:    "purge of a volume in use",
@@ -397,10 +411,49 @@ func TestUndeleteRestoresTheOwnersPolicy(t *testing.T) {
 		keptVolume("bound-since", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "later" }): corev1.PersistentVolumeReclaimRetain,
 	} {
 		p, store := newPlugin(t, pv)
-		must(t, Rebind(t.Context(), p, shopData, shopData.PVC))
+		must(t, Rebind(t.Context(), p, Deletion{PVC: shopData.PVC, Volume: pv.Name}, shopData.PVC))
 		bind(t, store, pv.Name)
 		if got, err := Finish(t.Context(), p.Client, pv.Name); err != nil || got != want {
 			t.Errorf("%s: got %s, %v, want %s", pv.Name, got, err, want)
+		}
+	}
+}
+
+// The saved PVC comes back without its owner, which may be gone. A PVC of another name gets nothing of it.
+func TestUndeleteCreatesTheSavedPVC(t *testing.T) {
+	saved := pendingPVC("data", corev1.PersistentVolumeBlock)
+	saved.Labels = map[string]string{"app": "db"}
+	saved.OwnerReferences = []metav1.OwnerReference{{Kind: "StatefulSet", Name: "db", UID: "gone"}}
+	saved.Spec.DataSourceRef = &corev1.TypedObjectReference{Kind: "ReplicationDestination", Name: "backup"}
+
+	for name, wantSaved := range map[string]bool{"data": true, "copy": false} {
+		s := newSite(t, keptVolume("pv", func(pv *corev1.PersistentVolume) { volumes.SavePVC(pv, saved) }))
+		must(t, s.undelete("shop", "data", name))
+
+		var pvc corev1.PersistentVolumeClaim
+		must(t, s.p.Client.Get(t.Context(), kit.Key{Namespace: "shop", Name: name}, &pvc))
+		if (pvc.Labels["app"] == "db") != wantSaved || (pvc.Spec.DataSourceRef != nil) != wantSaved || len(pvc.OwnerReferences) > 0 {
+			t.Errorf("the PVC %s is %+v, want no owner, and the saved label and data source: %t", name, pvc, wantSaved)
+		}
+	}
+}
+
+// Once the volume is bound, it is no longer among the deleted ones. The same command must find it all the same.
+func TestUndeleteByStoredNameCanBeRepeated(t *testing.T) {
+	for _, to := range []string{"", "web/peek"} {
+		s := newSite(t, keptVolume("pv"))
+		name := wholeName("pv").PVC.Name
+		must(t, s.undelete("shop", name, to))
+
+		var pvc corev1.PersistentVolumeClaim
+		must(t, s.p.Client.Get(t.Context(), plugin.Recipient(to, shopData.PVC), &pvc))
+		pvc.Status.Phase = corev1.ClaimBound
+		must(t, s.p.Client.Status().Update(t.Context(), &pvc))
+		bind(t, s.store, "pv")
+
+		must(t, s.undelete("shop", name, to))
+		if policy := readVolume(t, s.store, "pv").Spec.PersistentVolumeReclaimPolicy; policy != corev1.PersistentVolumeReclaimDelete {
+			t.Errorf("--to %q: the volume has the policy %s after the second run, want Delete", to, policy)
 		}
 	}
 }

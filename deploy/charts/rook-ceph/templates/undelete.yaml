@@ -2,7 +2,7 @@
 {{- if .Values.enableUndelete -}}
 {{- $label := "castellan.ceph.io/retention" -}}
 {{- $deleted := "castellan.ceph.io/deleted-pvc" -}}
-{{- $annotations := list "castellan.ceph.io/expires-at" "castellan.ceph.io/undeleting" -}}
+{{- $annotations := list "castellan.ceph.io/expires-at" "castellan.ceph.io/undeleting" "castellan.ceph.io/saved-pvc" -}}
 # The operator cannot give a volume to another PVC, or delete one that a user has retained.
 {{ include "rook-ceph.policy" (list . "castellan-volume-retention") }}
   matchConstraints:
