@@ -68,6 +68,7 @@ nav:
           - guides/block-storage.md
           - guides/file-storage.md
           - guides/undelete.md
+          - guides/volume-swap.md
           - guides/volume-backups.md
           - guides/volume-usage.md
           - guides/reclaim-space.md

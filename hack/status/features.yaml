@@ -214,6 +214,9 @@ sections:
     - name: "[Undeleting a PVC](guides/undelete.md), [space and load by PVC](guides/volume-usage.md)"
       tests: TestUndelete TestVolumeUsage TestCephCSI
       limits: Space and load only with the stand-in. No load for CephFS volumes.
+    - name: "[Giving a PVC another volume](guides/volume-swap.md)"
+      tests: TestVolumeSwap TestVolSync
+      limits: Only RBD volumes, and a directory on a node in place of another driver
     - name: "[RBD mirroring](guides/disaster-recovery.md) by snapshots, failover and failback"
       tests: TestDisasterRecovery TestVolumeReplication
       limits: Both Ceph clusters are in one Kubernetes cluster. Never with Ramen. Other modes only in simulation.
@@ -232,7 +235,7 @@ sections:
     - name: RBD and CephFS volumes on Linux 6.1 and 6.12, through a [key rotation](operations/key-rotation.md#csi)
       tests: TestOlderKernels
       limits: With the stand-in for ceph-csi
-    - name: "[Backing up volumes](guides/volume-backups.md) with VolSync"
+    - name: "[Backing up volumes](guides/volume-backups.md) with VolSync, and [scheduled snapshots](guides/block-storage.md#take-snapshots-on-a-schedule)"
       tests: TestVolSync
       limits: Only RBD volumes
 

@@ -60,6 +60,12 @@ func (r *reader) expectGreetingIn(pvc string) {
 	r.expect(awaitApp+"\n"+inApp+"cat /data/greeting", "hello$")
 }
 
+// purgeOldVolume runs the command for the old volume that a swap has printed. Ceph counts the volume as open for a moment longer.
+func (r *reader) purgeOldVolume(swapped string) {
+	r.t.Helper()
+	r.await(regexp.MustCompile(`kubectl castellan volume purge \S+`).FindString(swapped)+" --confirm yes-really-delete", "driver removes")
+}
+
 func (r *reader) awaitBound(pvc string) {
 	r.t.Helper()
 	r.run("kubectl -n shop wait pvc/" + pvc + " --for=jsonpath='{.status.phase}'=Bound --timeout=5m")
@@ -171,7 +177,11 @@ func restoreBlockSnapshot(r *reader) {
 	r.remove(tooSmall)
 
 	r.apply(r.block("data-restored"))
-	r.expectGreetingIn("data-restored")
+	r.awaitBound("data-restored")
+	r.refused("kubectl castellan -n shop volume swap data --with data-restored", "pod app-.* uses PVC shop/data")
+	swapped := r.run(r.block("volume swap"))
+	r.expectGreetingIn("data")
+	r.purgeOldVolume(swapped)
 
 	r.remove(snapshot)
 	r.expect(inApp+"cat /data/greeting", "hello")
@@ -251,11 +261,10 @@ func moveBlockVolume(r *reader) {
 	r.await("kubectl -n shop get pvc data-new -o jsonpath='{.status.conditions[*].type}'", "FileSystemResizePending")
 
 	r.apply(r.block("kind: Pod"))
-	r.run(r.block("wait pod/copy"))
-	r.run("kubectl -n shop delete pvc data")
-	r.expectGreetingIn("data-new")
+	r.purgeOldVolume(r.run(r.block("wait pod/copy")))
+	r.expectGreetingIn("data")
 	r.expect(inApp+"du -m /data/large", "^24 ")
-	r.expect("kubectl castellan -n shop volume ls -o wide", "data-new bound .* shop/csi-vol")
+	r.expect("kubectl castellan -n shop volume ls -o wide", "data bound .* shop/csi-vol")
 
 	r.removeOwnPool("shop")
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -90,6 +91,28 @@ func (l *lostKubernetes) create(t *testing.T) {
 	noError(t, l.ceph.FileStorage(stepContext(t)))
 	l.createPVCIn(t, repairFile.Namespace, "pvc-cephfs.yaml")
 	l.write(t, "before")
+	l.sh.run(t, helmCommand(t, "install", oldValues+" --take-ownership --force-conflicts"))
+}
+
+// oldValues are the values of testdata/cluster-fields at the time of the backup.
+const oldValues = "--set waitTimeoutForHealthyOSDInMinutes=11,logCollector.maxLogSize=123M"
+
+// helmCommand returns a command for a chart whose values are fields of the CephCluster.
+func helmCommand(t *testing.T, verb, flags string) string {
+	chart, err := filepath.Abs("testdata/cluster-fields")
+	noError(t, err)
+	return fmt.Sprintf("helm -n %s %s fields %s %s", ceph.Namespace, verb, chart, flags)
+}
+
+// editWithHelm installs the chart with its old values, and requires that an upgrade changes one field and removes the other.
+func (l *lostKubernetes) editWithHelm(t *testing.T) {
+	t.Helper()
+	l.sh.run(t, helmCommand(t, "install", oldValues), helmCommand(t, "upgrade", "--set waitTimeoutForHealthyOSDInMinutes=12"))
+
+	const fields = "jsonpath={.items[0].spec.waitTimeoutForHealthyOSDInMinutes}/{.items[0].spec.logCollector.maxLogSize}"
+	if got := l.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "cephclusters", "-o", fields); got != "12/" {
+		t.Errorf("the timeout and the size of the logs are %q after the upgrade, want 12 and none", got)
+	}
 }
 
 // applyBucket applies an object store, its class and a claim.
@@ -303,6 +326,7 @@ func (l *lostKubernetes) withStores(t *testing.T) {
 	took := l.restore(t, line+" --confirm yes-really-restore", "[2/", true, "before", "second")
 	measured(t, "restore/with-stores/to-old-data", took)
 	measured(t, "restore/with-stores/times-a-new-cluster", took.Seconds()/l.firstVolume.Seconds())
+	l.editWithHelm(t)
 }
 
 func (l *lostKubernetes) withoutStores(t *testing.T) {

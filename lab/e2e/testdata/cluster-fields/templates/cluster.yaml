@@ -1,0 +1,4 @@
+apiVersion: ceph.rook.io/v1
+kind: CephCluster
+metadata: {name: rook-ceph}
+spec: {{ toJson .Values }}
