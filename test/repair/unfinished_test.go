@@ -76,8 +76,9 @@ func (s killedAtStep) Patch(ctx context.Context, o client.Object, patch client.P
 	err := s.lostCluster.Patch(ctx, o, patch, opts...)
 	progress := o.GetAnnotations()[names.MonRepairProgressAnnotation]
 	_, isCluster := o.(*cephv1.CephCluster)
+	saved := isCluster && strings.Contains(progress, `"step":"`+s.step+`"`)
 	resumed := isCluster && progress == "" // before the step "volumes", the progress is removed instead
-	if strings.Contains(progress, `"step":"`+s.step+`"`) || (resumed && s.step == "volumes") {
+	if saved || (resumed && s.step == "volumes") {
 		return errKilled
 	}
 	return err
