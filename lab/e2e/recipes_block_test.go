@@ -63,7 +63,7 @@ func (r *reader) expectGreetingIn(pvc string) {
 // purgeOldVolume runs the command for the old volume that a swap has printed. Ceph counts the volume as open for a moment longer.
 func (r *reader) purgeOldVolume(swapped string) {
 	r.t.Helper()
-	r.await(regexp.MustCompile(`kubectl castellan volume purge \S+`).FindString(swapped)+" --confirm yes-really-delete", "driver removes")
+	r.await(regexp.MustCompile(`kubectl castellan volume purge [\w/-]+`).FindString(swapped)+" --confirm yes-really-delete", "driver removes")
 }
 
 func (r *reader) awaitBound(pvc string) {

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -105,7 +106,7 @@ func swapVolumes(r *reader, node string) {
 	r.refused("kubectl castellan -n shop volume swap data-db-0 --with data-new", "pod db-0 uses PVC shop/data-db-0")
 	r.run(stop)
 	r.apply(copyPod)
-	r.expect(r.block("volume swap"), "--with pv/shop-local .*kubectl patch pv shop-local")
+	r.expect(r.block("volume swap"), "--with pv/shop-local.*kubectl patch pv shop-local")
 	expect("a")
 	r.expect(classOfPVC, "^rook-ceph-block$")
 	r.expect("kubectl get pv shop-local", "Retain Released")
@@ -135,7 +136,7 @@ func swapVolumes(r *reader, node string) {
 
 	r.t.Log("the printed command undoes that swap")
 	r.run(stop)
-	r.obey(restored, "--with pv/")
+	r.run(regexp.MustCompile(`kubectl castellan .* --with pv/[\w-]+`).FindString(restored))
 	r.run(start)
 	expect("a", "b", "c")
 }
