@@ -22,6 +22,7 @@ require (
 	github.com/google/go-cmp v0.7.0
 	github.com/google/uuid v1.6.0
 	github.com/hashicorp/vault/api v1.23.0
+	github.com/hbollon/go-edlib v1.8.0
 	github.com/mitchellh/go-wordwrap v1.0.1
 	github.com/ovh/kmip-go v0.10.0
 	github.com/prometheus/client_golang v1.25.0

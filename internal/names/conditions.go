@@ -28,6 +28,11 @@ const (
 	// +on=CephCluster, the kinds in a cluster, ObjectBucketClaim, OperatorConfig +polarity=problem
 	ConditionSettingsIgnored = "SettingsIgnored"
 
+	// ConditionUnknownKeys is present while the resource has an annotation or label that is meant for Castellan, but is not known.
+	// That of a CephCluster also covers its Deployments, PVCs and OSD keys, the Nodes, the StorageClasses and the kept volumes.
+	// +on=every kind +polarity=problem +see=reference/annotations.md#unknown-keys
+	ConditionUnknownKeys = "UnknownKeys"
+
 	// ConditionCephSettingsApplied is False while Ceph removes, changes or ignores an option of spec.cephConfig. The cluster stays Ready.
 	// +on=CephCluster +polarity=healthy +see=guides/ceph-settings.md#options-without-effect
 	ConditionCephSettingsApplied = "CephSettingsApplied"

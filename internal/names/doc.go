@@ -12,5 +12,6 @@
 //	+cluster=   optionally, for a condition of a CephCluster: degrades; see Degrading
 //	+see=       optionally, a page below docs/
 //
+// The name of a key's constant ends with Annotation or Label. An object with an undeclared key is reported: see UnknownKeys.
 // Times in annotations are in RFC 3339.
 package names

@@ -27,7 +27,7 @@ type condition struct {
 }
 
 // IsProblem reports whether a condition with this status needs attention or is unfinished. A type that
-// is not declared here follows the Kubernetes convention that False is the problem.
+// is not declared here follows the Kubernetes convention that False is the problem, unless it is retired.
 func IsProblem(conditionType string, status metav1.ConditionStatus) bool {
 	for _, c := range conditions {
 		if c.name != conditionType {
@@ -40,7 +40,7 @@ func IsProblem(conditionType string, status metav1.ConditionStatus) bool {
 			return false
 		}
 	}
-	return status == metav1.ConditionFalse
+	return status == metav1.ConditionFalse && !IsRetired(conditionType)
 }
 
 // Degrading returns the types of the conditions that make a CephCluster Degraded while they are a problem, sorted.

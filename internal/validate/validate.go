@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/names"
+
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
@@ -48,7 +50,7 @@ func Keys[V any](m map[string]V) []string {
 // lists all of them.
 func UnknownKey(key string, known []string) Problem {
 	p := Problem{Key: key, Problem: "is not known", Unknown: true}
-	if near := nearest(key, known); near != "" {
+	if near := names.Nearest(key, known); near != "" {
 		p.Hint = fmt.Sprintf("did you mean %s?", near)
 		return p
 	}
@@ -57,48 +59,6 @@ func UnknownKey(key string, known []string) Problem {
 	slices.Sort(sorted)
 	p.Hint = "known keys are " + strings.Join(sorted, ", ")
 	return p
-}
-
-// nearest returns the known key within two edits of key, ignoring case, '-', '_' and spaces, or
-// "".
-func nearest(key string, known []string) string {
-	plain := strings.NewReplacer("-", "", "_", "", " ", "")
-	fold := func(s string) string { return strings.ToLower(plain.Replace(s)) }
-
-	best := ""
-	bestDistance := 3 // one more than the two edits that are allowed
-	for _, k := range known {
-		if d := distance(fold(key), fold(k)); d < bestDistance {
-			best = k
-			bestDistance = d
-		}
-	}
-	return best
-}
-
-// distance returns the Levenshtein distance: the number of letters to insert, delete or replace to turn a into b.
-// It keeps only one row of the usual table.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-
-	for i := 1; i <= len(a); i++ {
-		diagonal := row[0]
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			cost := 1
-			if a[i-1] == b[j-1] {
-				cost = 0
-			}
-			above := row[j]
-			row[j] = min(above+1, row[j-1]+1, diagonal+cost)
-			diagonal = above
-		}
-	}
-
-	return row[len(b)]
 }
 
 // Int parses an integer in [lo, hi]. problem is non-empty if value is invalid.

@@ -64,7 +64,7 @@ func (l *Lab) OfferBlockVolume(t testing.TB, class, name, path, size string, nod
 		}
 		return err
 	})
-	l.MustKubectl(t, "annotate", "pv/"+name, "castellan.ceph.io/lab=offered")
+	l.MustKubectl(t, "annotate", "pv/"+name, "lab.castellan.ceph.io/offered=true")
 }
 
 // ExpandBlockVolume does a storage driver's work: it grows the volume of a PVC to the requested size.
