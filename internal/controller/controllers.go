@@ -115,7 +115,7 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&osdsettings.Controller{Reader: r}, osdsettings.Options()),
 		kit.Define(&diskhealth.Controller{Reader: r}, diskhealth.Options()),
 		kit.Define(&discover.Controller{Reader: r}, discover.Options(r.Operator.Namespace)),
-		kit.Define(&status.Controller{Reader: r, MemoryWarning: d.MemoryWarning, Retention: retained.Conditions}, status.Options()),
+		kit.Define(&status.Controller{Reader: r, MemoryWarning: d.MemoryWarning, Retention: retained.Conditions, RetainsVolumes: d.RetainsVolumes}, status.Options()),
 		kit.Define(&users.Controller{Reader: r}, users.Options()),
 		poolmapping.Define(r),
 		block.DefinePool(r),

@@ -19,6 +19,9 @@ func (p *run) conditions(result runResult, old []any) []Condition {
 	if !p.opt.Report.None && result.deletion != nil {
 		out = append(out, p.deletionCondition(result))
 	}
+	if !p.opt.Report.Shared {
+		out = append(out, Reporting(names.ConditionUnknownKeys, UnknownKeys(p.obj)...))
+	}
 
 	// The last of each type wins. Setting both would count as a transition in every reconcile.
 	for _, condition := range result.plan.Conditions {

@@ -69,6 +69,9 @@ type Options struct {
 	Keys func(ctx context.Context, cache client.Reader) ([]Key, error)
 	// Dependents block the deletion while they exist.
 	Dependents []Dependent
+	// Destroys reports whether the Teardown of obj may destroy data. An unknown annotation or label then blocks the deletion: see
+	// HoldDestruction. Leave it nil for a kind whose deletion revokes access. It is pure.
+	Destroys func(obj Object) bool
 	// PlanWhileBlocked keeps running Plan while dependents or the Blockers of Teardown block the
 	// deletion, for objects whose daemons must keep serving them.
 	PlanWhileBlocked bool

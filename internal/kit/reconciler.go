@@ -355,6 +355,13 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 		plan = planWith(p.ctl.Teardown)
 	}
 
+	// This check follows Observe, which may take long, so that it comes just before the effects.
+	hold, err := p.holdTeardown(ctx)
+	if err != nil {
+		return p.classify(Plan{Err: err}, nil)
+	}
+	plan.Await(hold)
+
 	// Dependents are reported even if Observe has failed.
 	hasDependents := deletionState != nil && deletionState.blocker != nil
 	teardownBlocked := plan.Wait != nil && plan.Wait.BlocksDeletion

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Condition and event reasons set by kit. They match Rook's where an equivalent exists.
@@ -163,7 +164,7 @@ func (p *run) statusIsCurrent(base Object, result runResult) bool {
 }
 
 // reportedFields is like statusOf, but converts only the phase, observedGeneration, the components, the problems and the
-// conditions of the reported types. It returns false unless obj has a typed status with conditions.
+// conditions of the reported and retired types. It returns false unless obj has a typed status with conditions.
 func reportedFields(obj Object, reported []Condition) (map[string]any, bool) {
 	status := reflect.Indirect(reflect.ValueOf(obj).Elem().FieldByName("Status"))
 	if status.Kind() != reflect.Struct {
@@ -184,7 +185,8 @@ func reportedFields(obj Object, reported []Condition) (map[string]any, bool) {
 	kept := partialStatus.FieldByName("Conditions")
 	for i := range conditions.Len() {
 		conditionType := conditions.Index(i).FieldByName("Type").String()
-		if slices.ContainsFunc(reported, func(c Condition) bool { return c.Type == conditionType }) {
+		isSet := slices.ContainsFunc(reported, func(c Condition) bool { return c.Type == conditionType })
+		if isSet || names.IsRetired(conditionType) {
 			kept.Set(reflect.Append(kept, conditions.Index(i)))
 		}
 	}
@@ -197,8 +199,8 @@ func (p *run) planChangesStatus(result runResult) bool {
 	return result.plan.Status != nil && !isNil(result.plan.Status) && !sameStatus(p.obj, result.plan.Status)
 }
 
-// desiredStatus applies the plan's changes to a copy of was, and sets phase and
-// observedGeneration.
+// desiredStatus applies the plan's changes to a copy of was. Unless the report is shared, it also sets phase and
+// observedGeneration, and drops what is retired.
 func (p *run) desiredStatus(was map[string]any, result runResult) (map[string]any, error) {
 	want := runtime.DeepCopyJSON(was)
 	if p.planChangesStatus(result) {
@@ -224,6 +226,8 @@ func (p *run) desiredStatus(was map[string]any, result runResult) (map[string]an
 	if p.opt.Report.Shared {
 		return want, nil
 	}
+
+	dropRetired(want)
 	if phase := p.phase(result); phase != "" {
 		want["phase"] = phase
 	}

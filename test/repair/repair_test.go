@@ -531,6 +531,10 @@ func TestDestroyTakesTheFSID(t *testing.T) {
 		return clustercmd.Destroy(t.Context(), w.plugin, plugin.Target{Namespace: "staging"}, w.id.FSID, clustercmd.ConfirmDestroy)
 	})
 
+	w.patch(w.get[cephv1.CephCluster]("c"), `{"metadata":{"labels":{"castellan.ceph.io/keep":"true"}}}`)
+	w.refuses("no data is destroyed while the label castellan.ceph.io/keep", destroy(w.id.FSID))
+	w.patch(w.get[cephv1.CephCluster]("c"), `{"metadata":{"labels":null}}`)
+
 	printed.Reset()
 	w.succeeds(destroy(w.id.FSID))
 	w.contains(printed.String(), "CephNVMeOFGateway own", "PersistentVolume pv", "CephCluster rook-ceph/c")

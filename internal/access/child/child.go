@@ -86,6 +86,7 @@ func Define[T kit.Object, S any](reader access.Reader, ctl Controller[T, S], opt
 	if !opt.Report.Shared {
 		opt.Finalizer = cmp.Or(opt.Finalizer, kind+"."+cephv1.SchemeGroupVersion.Group)
 		opt.Report.Teardown = true
+		opt.Destroys = holdsData
 		opt.When = predicate.Or(cmp.Or(opt.When, kube.SpecChanged()), mirroringChanged())
 	}
 
@@ -108,6 +109,12 @@ func Define[T kit.Object, S any](reader access.Reader, ctl Controller[T, S], opt
 	}
 
 	return kit.Define(base[T, S]{reader: reader, ctl: ctl, secondary: opt.Report.Shared}, opt)
+}
+
+// holdsData reports whether obj stands for storage. An NFS server has only its configuration, and its deletion revokes access.
+func holdsData(obj kit.Object) bool {
+	_, isNFS := obj.(*cephv1.CephNFS)
+	return storageOf(obj) != "" && !isNFS
 }
 
 // peerKeyRotated accepts the updates of a CephCluster that change the status of the rbd-mirror peer's key.

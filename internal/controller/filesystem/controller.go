@@ -10,6 +10,7 @@
 package filesystem
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -142,6 +143,7 @@ func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesys
 	// A deletion that can proceed needs nothing more. A blocked one keeps the daemons updated, so it needs the rest.
 	if deleting(filesystem) {
 		c.observeDeletion(ctx, filesystem, cluster, &observed)
+		observed.blocker = cmp.Or(observed.blocker, kit.HoldDestruction(filesystem))
 		if observed.blocker == nil {
 			return observed, nil
 		}

@@ -130,6 +130,7 @@ func edit(what string, pv *volume, change func(*volume)) kit.Plan {
 // Plan implements kit.Controller.
 func (controller) Plan(pv *volume, state observed) kit.Plan {
 	labeled := metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) || metav1.HasLabel(pv.ObjectMeta, names.DeletedPVCLabel)
+	hold := kit.HoldDestruction(pv)
 
 	// The order matters: every reason to keep the data comes before the case that lets a volume expire.
 	switch {
@@ -140,6 +141,8 @@ func (controller) Plan(pv *volume, state observed) kit.Plan {
 	case !volumes.Temporary(pv):
 		// The policy Retain is the owner's choice and not the operator's, so the volume loses our labels and never expires.
 		return edit("accepting the reclaim policy of", pv, volumes.Disown)
+	case hold != nil:
+		return kit.Plan{Wait: hold}
 	case state.refusal != nil:
 		return planRefused(pv, state.refusal)
 	case volumes.Deleted(pv):

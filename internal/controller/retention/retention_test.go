@@ -49,7 +49,7 @@ const pvcUID = "uid-1"
 const clusterNamespace = "rook-ceph"
 
 // annotationKeys maps fields of parseVolume's text to annotations.
-var annotationKeys = map[string]string{"expires": names.ExpiresAtAnnotation, "hold": names.UndeletingAnnotation}
+var annotationKeys = map[string]string{"expires": names.ExpiresAtAnnotation, "hold": names.UndeletingAnnotation, "typo": "castellan.ceph.io/expire-at"}
 
 // parseVolume builds a volume from a text such as "Released Retain label=1h for=a expires=1s". The text has the phase, the
 // reclaim policy, and any of these fields:
@@ -58,6 +58,7 @@ var annotationKeys = map[string]string{"expires": names.ExpiresAtAnnotation, "ho
 //	for=a         the label that says that the volume is retained for its deleted PVC; for=b names an earlier PVC
 //	expires=TIME  the expiry time, which may be a duration from the test's epoch
 //	hold=NS/NAME  the annotation of an undelete in progress
+//	typo=TIME     a misspelled annotation
 //	uid=          a claimRef without a UID
 //	driver=NAME   another CSI driver
 func parseVolume(text string) *volume {
@@ -129,6 +130,7 @@ func TestPlan(t *testing.T) {
 		"expiry at the time":                        {have: due, want: "Released Delete"},
 		"a long-missed expiry starts over":          {have: "Released Retain label=1h for=a expires=-61m", want: "Released Retain label=1h for=a expires=1h"},
 		"no expiry during an undelete":              {have: due + " hold=a/b"},
+		"no expiry with an unknown key":             {have: due + " typo=2040"},
 		"no expiry while it waits for a PVC":        {have: due + " uid=", want: "Released Retain"},
 		"no expiry by the time of an earlier PVC":   {have: "Released Retain label=1h for=b expires=0s", want: "Released Retain"},
 		"no expiry by an invalid time":              {have: "Released Retain label=1h for=a expires=2040"},

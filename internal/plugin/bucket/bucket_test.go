@@ -147,6 +147,20 @@ func TestPurgeTakesOnlyTheExactName(t *testing.T) {
 	f.expectPurged("photos")
 }
 
+func TestUnknownKeyHoldsOnlyItsOwnBucket(t *testing.T) {
+	held := kept("shop", "archive", "Delete")
+	held.Annotations["castellan.ceph.io/keep"] = ""
+	f := newFixture(t, held)
+
+	_, err := Purge(t.Context(), f.Plugin, everywhere, "kept-archive", plugin.ConfirmDelete)
+	f.expectError(err, "kubectl annotate objectbucket kept-archive castellan.ceph.io/keep-")
+	f.expectPurged("")
+
+	_, err = PurgeAll(t.Context(), f.Plugin, everywhere, plugin.ConfirmDelete)
+	f.expectError(err, "kept-archive")
+	f.expectPurged("photos videos")
+}
+
 func TestOnlyItsNamePurgesARetainedBucket(t *testing.T) {
 	f := newFixture(t, kept("shop", "archive", "Retain"), kept("shop", "old", "Retain"))
 	_, byName := Purge(t.Context(), f.Plugin, everywhere, "kept-old", plugin.ConfirmDelete)

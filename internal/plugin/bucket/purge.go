@@ -3,6 +3,7 @@ package bucket
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,6 +29,9 @@ func Purge(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, co
 	if err != nil {
 		return none, err
 	}
+	if err := kit.CheckDestruction(record.ObjectBucket); err != nil {
+		return none, err
+	}
 	return purge(ctx, p, []keptbuckets.Record{record}, confirm, overrideRetain)
 }
 
@@ -37,10 +41,20 @@ func PurgeAll(ctx context.Context, p *plugin.Plugin, target plugin.Target, confi
 	if err != nil {
 		return none, err
 	}
+
+	// An unknown key may be a tenant's, so it holds only its own bucket. The command fails after it has done the rest.
+	var held error
+	records = slices.DeleteFunc(records, func(record keptbuckets.Record) bool {
+		err := kit.CheckDestruction(record.ObjectBucket)
+		held = errors.Join(held, err)
+		return err != nil
+	})
 	if len(records) == 0 {
-		return plugin.Done("No bucket is kept."), nil
+		return plugin.Done("No bucket is kept."), held
 	}
-	return purge(ctx, p, records, confirm, respectRetain)
+
+	outcome, err := purge(ctx, p, records, confirm, respectRetain)
+	return outcome, errors.Join(err, held)
 }
 
 // Arguments of purge.

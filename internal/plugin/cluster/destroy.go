@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -42,7 +43,7 @@ func Destroy(ctx context.Context, p *plugin.Plugin, target plugin.Target, fsid, 
 	if err != nil {
 		return none, err
 	}
-	if err := recovery.NoRepair(cluster); err != nil {
+	if err := cmp.Or(recovery.NoRepair(cluster), kit.CheckDestruction(cluster)); err != nil {
 		return none, err
 	}
 	volumes, err := checkDestroy(ctx, p, cluster, resources)

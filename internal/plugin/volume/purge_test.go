@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -78,6 +79,28 @@ func TestVolumeThatAPVCNamesIsNotPurged(t *testing.T) {
 			outcome, err := c.purge(s)
 			s.checkKept("pv", outcome, err)
 		})
+	}
+}
+
+func TestUnknownKeyHoldsOnlyItsOwnVolume(t *testing.T) {
+	misspelled := func(pv *corev1.PersistentVolume) {
+		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, "castellan.ceph.io/expire-at", "2040")
+	}
+	s := newSite(t, keptVolume("held", misspelled), keptVolume("other"))
+
+	_, one := Purge(t.Context(), s.p, wholeName("held"), plugin.ConfirmDelete)
+	outcome, all := PurgeAll(t.Context(), s.p, plugin.ConfirmDelete)
+	s.checkKept("held", outcome, all)
+	for _, err := range []error{one, all} {
+		if err == nil || !strings.Contains(err.Error(), "did you mean the annotation castellan.ceph.io/expires-at") {
+			t.Errorf("the command returned %v, want an error that names the known key", err)
+		}
+	}
+
+	var other corev1.PersistentVolume
+	must(t, s.p.Client.Get(t.Context(), kit.Key{Name: "other"}, &other))
+	if policy := other.Spec.PersistentVolumeReclaimPolicy; policy != corev1.PersistentVolumeReclaimDelete {
+		t.Errorf("the other volume has the policy %s, want Delete", policy)
 	}
 }
 

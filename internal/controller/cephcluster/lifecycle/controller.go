@@ -65,6 +65,7 @@ func Options() kit.Options {
 		Name:             "cluster",
 		Finalizer:        names.CephClusterFinalizer,
 		Dependents:       child.Dependents(),
+		Destroys:         func(cl kit.Object) bool { return destroys(cl.(*cephv1.CephCluster)) },
 		PlanWhileBlocked: true,
 		Anchors:          kit.Anchors{Existing: ownedKinds(), Except: isRetained},
 		Report:           report,

@@ -43,6 +43,8 @@ type Controller struct {
 	MemoryWarning func() *cephv1.Problem
 	// Retention, if set, returns the conditions about the retention of deleted volumes. It reads only Kubernetes.
 	Retention func(context.Context) ([]kit.Condition, error)
+	// RetainsVolumes says that the cache has the PersistentVolumes.
+	RetainsVolumes bool
 }
 
 // Options returns the controller's options for kit.Register.
@@ -100,6 +102,8 @@ type Observed struct {
 	MemoryWarning *cephv1.Problem
 	// Retention is the result of Controller.Retention, and nil if that has failed.
 	Retention []kit.Condition
+	// UnknownKeys warns of the annotations and labels of other objects than the CephCluster.
+	UnknownKeys []cephv1.Problem
 }
 
 // New implements kit.Controller.
@@ -115,8 +119,13 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if c.MemoryWarning != nil {
 		observed.MemoryWarning = c.MemoryWarning()
 	}
+
+	var err error
+	observed.UnknownKeys, err = c.findUnknownKeys(ctx, cl.Namespace)
+	if err != nil {
+		return Observed{}, err
+	}
 	if c.Retention != nil {
-		var err error
 		observed.Retention, err = c.Retention(ctx)
 		if err != nil {
 			log.FromContext(ctx).Error(err, "checking the retention of volumes") // its conditions stay until the next poll
@@ -176,11 +185,12 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Status: next, Err: observed.Failure}
 	}
 
-	retention := kit.Plan{Conditions: observed.Retention}
+	unknownKeys := kit.Reporting(names.ConditionUnknownKeys, slices.Concat(kit.UnknownKeys(cl), observed.UnknownKeys)...)
+	warnings := kit.Plan{Conditions: append(slices.Clip(observed.Retention), unknownKeys)}
 	if cl.DeletionTimestamp != nil {
-		return kit.Join(retention, planBeforeTeardown(cl, observed))
+		return kit.Join(warnings, planBeforeTeardown(cl, observed))
 	}
-	return kit.Join(retention, planRunning(cl, reportsOf(cl), observed))
+	return kit.Join(warnings, planRunning(cl, reportsOf(cl), observed))
 }
 
 // planStopped reports a cluster that is stopping, stopped or starting. None of that degrades it.

@@ -2,8 +2,9 @@ package claim
 
 import (
 	"context"
+	"slices"
 
-	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -11,7 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// DefineBuckets returns the controller through which kit reports an unreadable ObjectBucket. All else
+// DefineBuckets returns the controller through which kit reports an unreadable ObjectBucket, or its unknown keys. All else
 // about ObjectBuckets is up to the controllers of their claims and of kept buckets.
 func DefineBuckets() kit.Definition {
 	return kit.Define(buckets{}, kit.Options{
@@ -19,13 +20,16 @@ func DefineBuckets() kit.Definition {
 		Concurrency: 1,
 		Report:      kit.Report{Ready: names.ConditionReadable},
 		Phases:      &kit.Phases{OnlyWhenComplete: true},
-		When:        predicate.NewPredicateFuncs(func(obj kit.Object) bool { return kube.Unreadable(obj) || reported(obj.(*objectBucket)) }),
+		When:        predicate.NewPredicateFuncs(needsReport),
 	})
 }
 
-// reported reports whether an ObjectBucket still has the condition from a time when it was unreadable.
-func reported(ob *objectBucket) bool {
-	return meta.FindStatusCondition(ob.Status.Conditions, names.ConditionReadable) != nil
+// needsReport reports whether an ObjectBucket is unreadable or has an unknown key, or still has the condition from such a time.
+func needsReport(obj kit.Object) bool {
+	reported := slices.ContainsFunc(obj.(*objectBucket).Status.Conditions, func(c metav1.Condition) bool {
+		return c.Type == names.ConditionReadable || c.Type == names.ConditionUnknownKeys
+	})
+	return reported || kube.Unreadable(obj) || len(names.UnknownKeys(obj)) > 0
 }
 
 type buckets struct{}

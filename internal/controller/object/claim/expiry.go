@@ -148,6 +148,7 @@ func (e expiry) findLeavingClaim(ctx context.Context, record keptbuckets.Record)
 func (expiry) Plan(ob *objectBucket, observed keptState) kit.Plan {
 	record := keptbuckets.Record{ObjectBucket: ob}
 	expiresAt, err := record.Expiry()
+	hold := kit.HoldDestruction(ob)
 	change := func(what string, edit func(keptbuckets.Record)) kit.Plan {
 		patch := kit.Edit(what+" of bucket "+record.Bucket(), ob, func(ob *objectBucket) { edit(keptbuckets.Record{ObjectBucket: ob}) })
 		return kit.Plan{Do: []kit.Action{patch}}
@@ -161,6 +162,8 @@ func (expiry) Plan(ob *objectBucket, observed keptState) kit.Plan {
 			Message: "bucket " + record.Bucket() + " is not purged while it is used or asked for by ObjectBucketClaim " + kit.Few(observed.users),
 			Remedy:  keepForGood.Then("to let its objects be deleted, delete those claims"),
 		}}
+	case hold != nil && !record.Retained():
+		return kit.Plan{Wait: hold}
 	case record.Purging():
 		return observed.pinToStore(observed.planPurge())
 	case err != nil:

@@ -3,6 +3,7 @@ package claim
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
@@ -112,6 +114,7 @@ func (s state) worthKeeping() bool {
 // keepBucket writes the record of the claim's bucket.
 func (s state) keepBucket() objectstore.Change {
 	record := s.newRecord().ObjectBucket
+	s.passOnUnknownKeys(record)
 	write := kit.Patch{To: record}
 	if s.kept != nil {
 		write = kit.Edit("", s.kept, func(ob *objectBucket) {
@@ -129,6 +132,21 @@ func (s state) keepBucket() objectstore.Change {
 		}
 		return err
 	}}
+}
+
+// passOnUnknownKeys copies the unknown keys of the claim and its ObjectBucket to the record, where they hold the purge. The claim
+// itself does not wait, because its deletion revokes a key.
+func (s state) passOnUnknownKeys(record *objectBucket) {
+	// A tenant has written them, so the record gets only a few, and none of their values.
+	const limit = 8
+	unknown := slices.Concat(names.UnknownKeys(s.storedOB), names.UnknownKeys(s.claim))
+	for _, key := range unknown[:min(len(unknown), limit)] {
+		if key.Type == names.Label {
+			metav1.SetMetaDataLabel(&record.ObjectMeta, key.Name, "")
+		} else {
+			metav1.SetMetaDataAnnotation(&record.ObjectMeta, key.Name, "")
+		}
+	}
 }
 
 // deleteOrKeepBucket deletes a bucket that seems empty. The gateway has the last word, because the bucket's statistics

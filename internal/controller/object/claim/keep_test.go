@@ -537,3 +537,32 @@ func TestKeptBucketsCostNothing(t *testing.T) {
 		t.Errorf("a thousand kept buckets cost %+v, want nothing", got)
 	}
 }
+
+// The tenant's key is revoked at once. Only the purge waits, on the record.
+func TestUnknownKeyOfAClaimHoldsThePurge(t *testing.T) {
+	const unknown = "castellan.ceph.io/keep-forever"
+	f := fixture(t)
+	obc := newClaim("app", "delete", "photos")
+	obc.Annotations = map[string]string{unknown: "true"}
+	obc.Labels = map[string]string{names.ExpiresAtAnnotation: "never"} // it must not replace the record's annotation
+	old := objectstoretest.Secret("team", "old")
+	f.Play(t,
+		keepFor("delete", "0s"),
+		create(obc),
+		expect(obc, names.ConditionUnknownKeys, kit.ReasonUnknownKey, unknown),
+		callAs(keysOf(obc), "PUT /photos/cat data"),
+		objectstoretest.Copy(keysOf(obc), old),
+		remove(obc),
+		gone(obc),
+		callAs(old, "GET /photos/cat", "InvalidAccessKeyId"),
+		recordReports(kit.ReasonUnknownKey, names.ExpiresAtAnnotation),
+
+		editRecord(func(r keptbuckets.Record) { delete(r.Labels, names.ExpiresAtAnnotation) }),
+		purgeKept(),
+		recordReports(kit.ReasonUnknownKey, unknown),
+		hasItsObject,
+
+		editRecord(func(r keptbuckets.Record) { delete(r.Annotations, unknown) }),
+		isPurged,
+	)
+}

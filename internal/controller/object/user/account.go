@@ -315,7 +315,7 @@ func saveAccount(verb string, call func(*admin.API, context.Context, admin.Accou
 }
 
 // Teardown implements child.Controller. The root user stays while there are buckets to empty.
-func (accounts) Teardown(_ *cephv1.CephObjectStoreAccount, _ access.Cluster, observed accountState) kit.Plan {
+func (accounts) Teardown(account *cephv1.CephObjectStoreAccount, _ access.Cluster, observed accountState) kit.Plan {
 	switch {
 	case observed.account == nil:
 		return kit.Plan{}
@@ -329,6 +329,9 @@ func (accounts) Teardown(_ *cephv1.CephObjectStoreAccount, _ access.Cluster, obs
 	case observed.zonesWait != nil:
 		return kit.Plan{Wait: observed.zonesWait}
 	case observed.purgeSite != nil:
+		if hold := kit.HoldDestruction(account); hold != nil {
+			return kit.Plan{Wait: hold}
+		}
 		return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(observed.purgeSite.Command("account rm", "--account-id="+observed.account.ID, "--purge-data"))}}
 	case len(observed.buckets) > 0:
 		return observed.awaitBuckets("", deleteOrForce)

@@ -234,7 +234,9 @@ func TestForcedAccountDeletion(t *testing.T) {
 		callAs(rootSecret, "PUT /shared"),
 		remove(account),
 		expect(account, blocked, kit.ReasonHasDependents, names.ForceDeletionAnnotation),
-		patch(account, `metadata: {annotations: {`+names.ForceDeletionAnnotation+`: "true"}}`),
+		patch(account, `metadata: {annotations: {`+names.ForceDeletionAnnotation+`: "true", castellan.ceph.io/keep: "true"}}`),
+		expect(account, blocked, kit.ReasonUnknownKey, "castellan.ceph.io/keep"),
+		patch(account, `metadata: {annotations: {castellan.ceph.io/keep: null}}`),
 		gone(account),
 	)
 

@@ -449,3 +449,18 @@ func TestCloneWithoutAnOwnerLeavesTheKMSAlone(t *testing.T) {
 		})
 	}
 }
+
+func TestUnknownKeyHoldsADiscardedKey(t *testing.T) {
+	const unknown = "castellan.ceph.io/keep"
+	play(t, kms.Vault, createPVC0, func(w *world) {
+		w.edit(osdkey.SecretName("0"), func(s *corev1.Secret) { s.Annotations[unknown] = "true" })
+		w.remove(osd0())
+		delete(w.newestKey, "0")
+		w.discard("0")
+	}, func(w *world) {
+		w.want(w.secret("0") != nil, "the Secret was deleted, want it held")
+		w.edit(osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, unknown) })
+	}, func(w *world) {
+		w.want(w.secret("0") == nil, "the Secret is left, want it deleted")
+	})
+}

@@ -139,7 +139,7 @@ func (p *planner) updateRecord(key *key, testPassed bool) kit.Action {
 // eraseIfDiscarded returns the step that deletes the Secret of a discarded key that nothing uses, or nil.
 // A key in a KMS is left there.
 func eraseIfDiscarded(key *key, relabel change) kit.Action {
-	if !osdkey.Discarded(key.Secret) || key.inUse() {
+	if !osdkey.Discarded(key.Secret) || key.inUse() || kit.HoldDestruction(key.Secret) != nil {
 		return nil
 	}
 

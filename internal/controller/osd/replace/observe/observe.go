@@ -206,6 +206,7 @@ func (s *facts) readDeployment(deployment *appsv1.Deployment) {
 	_, s.InProgress = deployment.Annotations[names.ReplaceInProgressAnnotation]
 	_, s.ReadyForSwap = deployment.Annotations[names.ReadyForSwapAnnotation]
 	s.DoNotReconcile = kube.Skipped(deployment)
+	s.Hold = kit.HoldDestruction(deployment)
 	s.RefusedText = deployment.Annotations[names.ReplaceRefusedAnnotation]
 	s.Replicas = 1
 	if deployment.Spec.Replicas != nil {

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -25,8 +26,13 @@ func (s *facts) readPVCs(snapshot *view.View, deployment *appsv1.Deployment, obs
 		s.NodeProblem = "node " + s.Saved.Node + " is missing or not ready"
 	}
 
+	oldPVCs := snapshot.Sets.Remaining(old)
+	for _, pvc := range oldPVCs {
+		s.Hold = cmp.Or(s.Hold, kit.HoldDestruction(pvc))
+	}
+
 	// The old PVCs are disposed of one at a time.
-	if oldPVCs := snapshot.Sets.Remaining(old); len(oldPVCs) > 0 {
+	if len(oldPVCs) > 0 {
 		s.PVCs.Old = oldPVCs[0].Name
 		observed.OldPVC = oldPVCs[0]
 		for i := range snapshot.Pods {

@@ -1,10 +1,12 @@
 package plan_test
 
 import (
+	"slices"
 	"testing"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
@@ -120,6 +122,19 @@ var (
 	anyDisks = oneOf([][]string{nil, {"serial A"}}, func(s *plan.State, v []string) { s.Disks = v })
 )
 
+// destructive are the steps that an unknown annotation or label must hold.
+var destructive = []plan.Kind{
+	plan.Stop, plan.StopWorkingOSD, plan.OfferSwap, plan.Destroy, plan.ForceDestroy, plan.PurgeDrained, plan.Purge,
+	plan.StartRebuildJob, plan.StartZapJob, plan.DeletePVC,
+}
+
+var hold = &kit.Wait{Reason: kit.ReasonUnknownKey}
+
+func withHold(s plan.State) plan.State {
+	s.Hold = hold
+	return s
+}
+
 // TestEveryState calls Next for all combinations of the fields that each phase reads. Every action must meet its preconditions,
 // every wait must have a reason that TestMessages covers, and each of the listed steps must occur.
 func TestEveryState(t *testing.T) {
@@ -234,6 +249,9 @@ func TestEveryState(t *testing.T) {
 			}
 			if action.Kind == plan.Wait && !reasons[action.Reason] && s.Refusal == nil {
 				t.Fatalf("%s: no message of TestMessages has the reason of %+v", part.name, action)
+			}
+			if slices.Contains(destructive, action.Kind) && plan.Next(withHold(*s)).Reason != kit.ReasonUnknownKey {
+				t.Fatalf("%s: the step %s runs despite an unknown key, want a wait\n%+v", part.name, action.Kind, *s)
 			}
 		})
 		t.Logf("%s: %d states", part.name, count-countBefore)

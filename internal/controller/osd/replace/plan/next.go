@@ -96,6 +96,10 @@ type Action struct {
 func Next(state State) Action {
 	action := state.next()
 
+	if state.Hold != nil && action.givesUpData() {
+		return state.block(action.Phase, state.Hold.Reason, state.Hold.Message, state.Hold.Remedy)
+	}
+
 	// Only one Job at a time may write to a node's disks. Two replacements on one metadata device would otherwise take
 	// each other's new database for damage.
 	if action.startsJob() && state.DiskWriter != "" {
@@ -104,6 +108,11 @@ func Next(state State) Action {
 	}
 
 	return action
+}
+
+// givesUpData reports whether a step destroys the OSD's data, or stops a working OSD for that. A drain and a cancellation do not.
+func (a Action) givesUpData() bool {
+	return slices.Contains([]Kind{Stop, StopWorkingOSD, OfferSwap, Destroy, ForceDestroy, PurgeDrained, Purge, StartRebuildJob, StartZapJob, DeletePVC}, a.Kind)
 }
 
 func (a Action) startsJob() bool {

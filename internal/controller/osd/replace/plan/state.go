@@ -29,6 +29,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -124,6 +125,8 @@ type State struct {
 	// InProgress and ReadyForSwap reflect the annotations replace-in-progress and replace-ready-for-swap. DoNotReconcile
 	// reflects the label do-not-reconcile, which either the user or the replacement has set.
 	InProgress, ReadyForSwap, DoNotReconcile bool
+	// Hold is the result of kit.HoldDestruction for the Deployment and the PVCs of the old OSD.
+	Hold *kit.Wait
 	// Saved is nil if there is no saved state; SavedProblem is set if it cannot be parsed.
 	Saved        *SavedState
 	SavedProblem string
