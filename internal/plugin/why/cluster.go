@@ -56,7 +56,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 			return f.unavailable(stopped)
 		}
 
-		deletion := blockedDeletion(cl)
+		deletion := pendingDeletion(cl)
 		f.needs(deletion).needs(q.lostNodes(cl)...)
 
 		// The chain lists the reports of the operator's components first, then Ceph's health, and then the other reports.
@@ -195,7 +195,7 @@ func (q *inquiry) troubledResources(namespace string) *Finding {
 		unseen := len(kube.Conditions(obj)) == 0 && q.Now().Sub(obj.GetCreationTimestamp().Time) > usualDelay
 
 		switch {
-		case blockedDeletion(obj) != nil:
+		case pendingDeletion(obj) != nil:
 			deleted = append(deleted, obj)
 		case unseen, len(kube.Problems(obj)) > 0:
 			others = append(others, obj)
@@ -229,7 +229,7 @@ func (q *inquiry) mistakesInResources(namespace string) []*Finding {
 
 	var deleted, invalid []*Finding
 	for _, obj := range all.items {
-		if deletion := blockedDeletion(obj); deletion != nil {
+		if deletion := pendingDeletion(obj); deletion != nil {
 			deleted = append(deleted, deletion)
 		} else if slices.ContainsFunc(kube.Problems(obj), withReasons(kit.ReasonInvalidSpec)) {
 			invalid = append(invalid, q.resource(obj.GetKind(), namespace, obj.GetName()))

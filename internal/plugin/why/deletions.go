@@ -1,17 +1,59 @@
 package why
 
 import (
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
+
+// pendingDeletion returns a problem if the operator blocks the deletion of a resource, or another program's finalizer holds it.
+// Otherwise it returns nil.
+func pendingDeletion(obj client.Object) *Finding {
+	blocked := blockedDeletion(obj)
+	others := otherFinalizers(obj)
+	switch {
+	case len(others) == 0:
+		return blocked
+	case blocked == nil, isReleased(obj): // the last report stays when the operator removes its finalizer
+		return heldByFinalizers(obj, kit.Name(obj))
+	}
+	return blocked.is(Problem, "%s; the finalizer %s holds it too", blocked.Message, kit.Few(others))
+}
+
+// otherFinalizers returns the finalizers of a deleted resource, except the one that the operator removes after its teardown.
+func otherFinalizers(obj client.Object) []string {
+	if obj.GetDeletionTimestamp() == nil {
+		return nil
+	}
+
+	kind := strings.ToLower(kit.KindOf(obj))
+	own := []string{
+		kind + "." + cephv1.SchemeGroupVersion.Group, kind + "." + csiv1.SchemeGroupVersion.Group, csiv1.ClientProfileFinalizer, bucketv1alpha1.Finalizer,
+	}
+	return slices.DeleteFunc(slices.Clone(obj.GetFinalizers()), func(finalizer string) bool { return slices.Contains(own, finalizer) })
+}
+
+// isReleased reports whether the operator is done with a deleted resource that other finalizers still hold.
+func isReleased(obj client.Object) bool {
+	others := otherFinalizers(obj)
+	return len(others) > 0 && len(others) == len(obj.GetFinalizers())
+}
+
+// heldByFinalizers names the finalizers of a deleted object.
+func heldByFinalizers(obj client.Object, subject string) *Finding {
+	f := newFinding(subject).is(Problem, "is being deleted, and held by the finalizer %s", kit.Few(obj.GetFinalizers()))
+	return f.suggest(advice.Do("start the program that has set that finalizer").Guide("operations/deletion.md#another-finalizer-holds-a-deletion"))
+}
 
 // blockedDeletion returns a problem if a resource was deleted while something still needs it, and otherwise nil. No other
 // finding may hide that problem, because the data is removed as soon as its last user is gone.

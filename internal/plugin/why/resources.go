@@ -161,12 +161,12 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	f.needs(offline...)
 
 	// The conditions of an object that the operator has not seen describe an earlier spec, so they do not decide its state.
-	unreconciled := q.markIfUnreconciled(f, obj)
+	unreconciled := !isReleased(obj) && q.markIfUnreconciled(f, obj)
 	if unreconciled && q.markIfWrongNamespace(f, obj, clusterNamespace) {
 		return f
 	}
 	if unreconciled && obj.GetDeletionTimestamp() != nil {
-		f.Message = "is being deleted, and " + f.Message
+		f.Message = "is being deleted, and " + f.Message + "; the finalizer " + kit.Few(obj.GetFinalizers()) + " holds it"
 		f.InProgress = false
 		f.replaceRemedy(kit.UndoDeletion(obj, gvk, f.Steps))
 	}
@@ -174,7 +174,7 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	// For an object whose deletion is blocked, the blocker is what the user asks about, even if the object is still ready.
 	var main cephv1.Problem
 	deciding := slices.Concat(matching(problems, isOutage), matching(problems, ofType(names.ConditionReady)))
-	switch deletion := blockedDeletion(obj); {
+	switch deletion := pendingDeletion(obj); {
 	case unreconciled:
 	case deletion != nil:
 		f = deletion.needs(f.DependsOn...)

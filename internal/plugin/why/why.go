@@ -222,6 +222,12 @@ func (q *inquiry) get(kind, namespace, name string, into client.Object) (f *Find
 	} else if err != nil {
 		f.is(Unknown, "%v", err)
 	}
+
+	// Pods, PVCs, snapshots and the operator's own kinds have their own explanations of a deletion.
+	isPlainKind := slices.Contains([]string{"PersistentVolume", "StorageClass", "Deployment", "Node"}, kind)
+	if isPlainKind && into.GetDeletionTimestamp() != nil {
+		f.needs(heldByFinalizers(into, "the deletion of "+f.Subject).problemAsWarning())
+	}
 	return f, err == nil
 }
 
