@@ -228,6 +228,9 @@ func (*controller) Plan(filesystem *cephv1.CephFilesystem, cluster access.Cluste
 			Do:   []kit.Action{standbysRecord.Of(filesystem.Name).Save(true)},
 			Wait: waiting(ReasonMDSNotReady, "adopting the standbys of filesystem %s", filesystem.Name),
 		}
+	// No daemon is needed once the filesystem is gone. Without a blocker, kit has seen one that the cache does not show yet.
+	case deleting(filesystem) && (observed.fs == nil || observed.blocker == nil):
+		return kit.Plan{}
 	case deleting(filesystem):
 		return observed.planWhileBlocked(filesystem, cluster)
 	case observed.ProvidersUser() != nil:

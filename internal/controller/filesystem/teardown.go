@@ -252,11 +252,6 @@ func (*controller) Teardown(filesystem *cephv1.CephFilesystem, cluster access.Cl
 
 // planWhileBlocked keeps the daemons running while the deletion is blocked.
 func (s *state) planWhileBlocked(filesystem *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
-	// No daemon is needed once the filesystem is gone. Without a blocker, kit has seen one that the cache does not show yet.
-	if s.fs == nil || s.blocker == nil {
-		return kit.Plan{}
-	}
-
 	// An interrupted removal has left the filesystem offline. Consumers need it online, and so does the check for data.
 	if s.mustRejoin(cluster) {
 		if !filesystem.PreservedOnDelete() || s.blocker.Reason == kit.ReasonHasDependents {
