@@ -170,6 +170,8 @@ var knownKeys = map[Key]bool{
 	{Annotation, Prefix + "keep-deleted-limit"}:        true,
 	{Annotation, Prefix + "expires-at"}:                true,
 	{Annotation, Prefix + "undeleting"}:                true,
+	{Annotation, Prefix + "reclaim-policy"}:            true,
+	{Annotation, Prefix + "saved-pvc"}:                 true,
 	{Annotation, Prefix + "undeleted-from"}:            true,
 	{Annotation, Prefix + "ceph-cluster"}:              true,
 	{Annotation, Prefix + "client-profiles"}:           true,
