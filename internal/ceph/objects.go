@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// ParallelReads is how many objects a listing reads at once. It leaves half of a connection's calls to the controllers.
+const ParallelReads = 32
+
 // Objects reads and writes single RADOS objects, for the few things that Ceph's
 // own daemons read from there (the export list of an NFS server, the grace
 // database). Errors are those of Commander: ENOENT when the pool or the object
@@ -13,6 +16,8 @@ type Objects interface {
 	// ReadObject returns the whole content of an object of at most max bytes; EFBIG when there is
 	// more.
 	ReadObject(ctx context.Context, at Object, max int) ([]byte, error)
+	// ReadStart returns the first length bytes of an object, or all if it has fewer. length must be positive.
+	ReadStart(ctx context.Context, at Object, length int) ([]byte, error)
 	// Modified returns when an object was last written. ENOENT: it does not exist.
 	Modified(ctx context.Context, at Object) (time.Time, error)
 	// WriteObject replaces the content, creating the object if needed.

@@ -1,17 +1,21 @@
 package plugin
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"time"
 
+	"golang.org/x/time/rate"
 	"sigs.k8s.io/yaml"
 
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
+	"github.com/castellan-storage/castellan/internal/progress"
 )
 
 // Format is the value of -o: "json", "yaml", or "text" or "wide" for people. "" means "text". It implements pflag.Value.
@@ -90,6 +94,18 @@ func (p *Plugin) Progress(format string, args ...any) {
 	if p.Err != nil {
 		_ = display.WriteLines(p.Err, fmt.Sprintf(format, args...))
 	}
+}
+
+// ShowProgress returns a context whose long work is printed: first after two seconds, and then every five. format has a %d for
+// the items that are done, and one for their total.
+func (p *Plugin) ShowProgress(ctx context.Context, format string) context.Context {
+	began := time.Now()
+	sometimes := rate.Sometimes{Interval: 5 * time.Second}
+	return progress.To(ctx, func(count progress.Count) {
+		if count.Done < count.Total && time.Since(began) >= 2*time.Second {
+			sometimes.Do(func() { p.Progress(format, count.Done, count.Total) })
+		}
+	})
 }
 
 // Outcome is the result of a command that changes something.

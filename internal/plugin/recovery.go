@@ -28,7 +28,7 @@ func (p *Plugin) RecoveryEnv(target Target) recovery.Env {
 				return nil, err
 			}
 			defer operator.Close()
-			return operator.Volumes(ctx, namespace, q)
+			return operator.Volumes(p.ShowProgress(ctx, "  read %d of %d volumes"), namespace, q)
 		},
 	}
 }

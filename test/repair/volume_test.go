@@ -45,7 +45,11 @@ func (c withMounts) Omap(_ context.Context, object ceph.Object) (map[string][]by
 	if object.Name == "cephfs_mirror" {
 		return map[string][]byte{"dir_map_" + cmp.Or(c.w.answers["mirrored directory"], "/other"): nil}, nil
 	}
-	return map[string][]byte{"csi.nfs.cluster": []byte(c.w.answers["csi.nfs.cluster -"])}, nil
+	entry := map[string][]byte{}
+	for key := range strings.FieldsSeq(c.w.answers[object.Name]) {
+		entry[key] = []byte(cmp.Or(c.w.answers[object.Name+" "+key+" -"], c.w.answers[key+" -"]))
+	}
+	return entry, nil
 }
 
 func (c withMounts) Mount(_ context.Context, _ string, read func(ceph.Tree) error) error {

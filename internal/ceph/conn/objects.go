@@ -25,10 +25,11 @@ const (
 	objList
 	objListNamespace
 	objStat
+	objReadStart
 )
 
 func (k objectKind) String() string {
-	return [...]string{"read", "write", "remove", "omap", "set omap", "remove omap key", "list", "list", "stat"}[k]
+	return [...]string{"read", "write", "remove", "omap", "set omap", "remove omap key", "list", "list", "stat", "read"}[k]
 }
 
 // objectOp is one operation. Its kind decides which of the arguments are used.
@@ -39,7 +40,7 @@ type objectOp struct {
 	kv      map[string][]byte      // objSetOmap
 	key     string                 // objRemoveOmapKey
 	rewrite ceph.Rewrite           // objRemoveOmapKey
-	max     int                    // bytes for objRead, objects for a listing
+	max     int                    // bytes for a read, objects for a listing
 	skip    func(name string) bool // listings
 }
 
@@ -92,6 +93,12 @@ func readOmap(page func(after string) (map[string][]byte, error)) (map[string][]
 // ReadObject returns the whole content of an object.
 func (c *Cluster) ReadObject(ctx context.Context, at ceph.Object, max int) ([]byte, error) {
 	r, err := c.do(ctx, objectOp{kind: objRead, at: at, max: max})
+	return r.data, err
+}
+
+// ReadStart implements ceph.Objects.
+func (c *Cluster) ReadStart(ctx context.Context, at ceph.Object, length int) ([]byte, error) {
+	r, err := c.do(ctx, objectOp{kind: objReadStart, at: at, max: length})
 	return r.data, err
 }
 

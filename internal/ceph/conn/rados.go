@@ -160,6 +160,8 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 	switch op.kind {
 	case objRead:
 		reply, err = readObject(io, op.at.Name, op.max)
+	case objReadStart:
+		reply, err = readStart(io, op.at.Name, op.max)
 	case objStat:
 		reply.data, err = modifiedOf(io, op.at.Name)
 	case objWrite:
@@ -203,13 +205,14 @@ func readObject(io *rados.IOContext, name string, limit int) (objectReply, error
 	if stat.Size == 0 {
 		return objectReply{data: []byte{}}, nil
 	}
+	return readStart(io, name, int(stat.Size))
+}
 
-	buf := make([]byte, stat.Size)
+// readStart returns up to length bytes from the start of an object.
+func readStart(io *rados.IOContext, name string, length int) (objectReply, error) {
+	buf := make([]byte, length)
 	n, err := io.Read(name, buf, 0)
-	if err != nil {
-		return objectReply{}, err
-	}
-	return objectReply{data: buf[:max(n, 0)]}, nil
+	return objectReply{data: buf[:max(n, 0)]}, err
 }
 
 // writeObject replaces an object's content, and creates the object if necessary.

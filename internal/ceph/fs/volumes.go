@@ -16,6 +16,10 @@ import (
 // MDSMap.Serving: otherwise they hang, and with them the provisioning of every CephFS volume.
 type Group struct{ FS, Name string }
 
+// ParallelCommands is how many commands a listing sends to the volumes module at once. The module answers one at a time, so
+// more would only delay the requests of the CSI driver.
+const ParallelCommands = 4
+
 // GroupInfo is the output of `fs subvolumegroup info`.
 type GroupInfo struct {
 	Quota    Quota  `json:"bytes_quota"`

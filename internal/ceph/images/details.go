@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -24,7 +27,7 @@ const (
 	Raw Content = "raw"
 )
 
-// Details describes an image.
+// Details is what the header of an image says.
 type Details struct {
 	// Size is in bytes.
 	Size uint64
@@ -32,39 +35,42 @@ type Details struct {
 	DataPool string
 	// Metadata has the keys of rbd image-meta.
 	Metadata map[string]string
-	Content  Content
 	// Created is zero for an image from before Ceph 12.
 	Created time.Time
-	// Used, in bytes, and Written, the time of the last write, come from a sample of the image's objects. In an image of
-	// more than sampleSize objects, Used is an estimate, and there may have been later writes.
-	Used    uint64
-	Written time.Time
+
+	image Image
+	// The data objects are in objectPool. Their names begin with prefix, and each has objectSize bytes.
+	objectPool, prefix string
+	objectSize         uint64
+	hasObjectMap       bool
 }
 
-// An image's objects have 2^order bytes. maxObject is the largest size that RBD allows.
+// dataObject returns the object with the data at an index.
+func (d Details) dataObject(index uint64) ceph.Object {
+	return ceph.Object{Pool: d.objectPool, Namespace: d.image.Namespace, Name: fmt.Sprintf("%s.%016x", d.prefix, index)}
+}
+
 const (
-	maxOrder  = 25
-	maxObject = 1 << maxOrder
+	// An image's objects have 2^order bytes. maxOrder is the largest that RBD allows, but a client can write any to the header.
+	maxOrder = 25
+	// These are bits of the "features" and of the "flags" in an image's header.
+	featureObjectMap = 1 << 3
+	objectMapInvalid = 1
 )
 
-// objectSizeOf returns the size in bytes of an image's objects. It is limited, because a client can write any order to the header.
-func objectSizeOf(header map[string][]byte) uint64 {
-	return 1 << min(number(header["order"]), maxOrder)
-}
-
-// Details reads an image's header and samples its objects. pools has the names of all pools by ID. It returns false for an
-// image that is being created or removed.
+// Details reads an image's header. pools has the names of all pools by ID. It returns false for an image that is being created
+// or removed.
 func (r Reader) Details(ctx context.Context, image Image, pools map[int]string) (Details, bool, error) {
 	header, err := r.optionalOmap(ctx, image.Location, "rbd_header."+image.ID)
 	if err != nil {
 		return Details{}, false, err
 	}
-	prefix, _, _ := decodeString(header["object_prefix"])
-	if prefix == "" {
-		return Details{}, false, nil
-	}
 
-	details := Details{Size: number(header["size"]), Metadata: map[string]string{}}
+	details := Details{
+		Size: number(header["size"]), Metadata: map[string]string{}, image: image, objectPool: image.Pool,
+		objectSize:   1 << min(number(header["order"]), maxOrder),
+		hasObjectMap: number(header["features"])&featureObjectMap != 0 && number(header["flags"])&objectMapInvalid == 0,
+	}
 	if utime := header["create_timestamp"]; len(utime) >= 4 { // its seconds come first
 		details.Created = time.Unix(int64(number(utime[:4])), 0).UTC()
 	}
@@ -73,58 +79,67 @@ func (r Reader) Details(ctx context.Context, image Image, pools map[int]string) 
 			details.Metadata[name] = string(value)
 		}
 	}
-
-	first := image.object(prefix + ".0000000000000000")
 	if id, ok := header["data_pool_id"]; ok {
 		details.DataPool = pools[int(number(id))]
-		first.Pool = details.DataPool
+		details.objectPool = details.DataPool
 	}
-	data, err := r.objects.ReadObject(ctx, first, maxObject)
-	if err != nil && !ceph.NotFound(err) {
-		return Details{}, false, fmt.Errorf("reading the start of image %s: %w", image, err)
-	}
-	details.Content = contentOf(data)
 
-	objectSize := objectSizeOf(header)
-	details.Used, details.Written, err = r.sample(ctx, first, prefix, details.Size, objectSize)
-	if err != nil {
-		return Details{}, false, fmt.Errorf("reading the objects of image %s: %w", image, err)
-	}
-	return details, true, nil
+	details.prefix, _, _ = decodeString(header["object_prefix"])
+	return details, details.prefix != "", nil
 }
 
-// sampleSize is the most objects that sample checks. It covers all objects of an image of 1 GiB.
+// Content reads the first bytes of an image.
+func (r Reader) Content(ctx context.Context, image Details) (Content, error) {
+	data, err := r.objects.ReadStart(ctx, image.dataObject(0), signaturesEnd)
+	if err != nil && !ceph.NotFound(err) {
+		return UnknownContent, fmt.Errorf("reading the start of image %s: %w", image.image, err)
+	}
+	return contentOf(data), nil
+}
+
+// Written returns when the data object at an index was last written, or the zero time if it does not exist. Object 0 has the
+// superblock, which is written at least at every mount. The header's modify_timestamp is of no use, because the kernel's client
+// never updates it.
+func (r Reader) Written(ctx context.Context, image Details, index uint64) (time.Time, error) {
+	modified, err := r.objects.Modified(ctx, image.dataObject(index))
+	if err != nil && !ceph.NotFound(err) {
+		return time.Time{}, fmt.Errorf("reading the objects of image %s: %w", image.image, err)
+	}
+	return modified, nil
+}
+
+// sampleSize is the most objects that Sample checks. It covers all objects of an image of 1 GiB.
 const sampleSize = 256
 
-// sample returns Details.Used and Written for the image whose first object is given. The header's modify_timestamp is of no
-// use, because the kernel's client never updates it. The first object is always in the sample: it has the superblock, which
-// is written at least at every mount.
-func (r Reader) sample(ctx context.Context, first ceph.Object, prefix string, size, objectSize uint64) (used uint64, written time.Time, _ error) {
+// Sample returns the bytes that an image uses, and the time of its last write, from a sample of its objects that includes the
+// first. In an image of more than sampleSize objects, the use is an estimate, and there may have been later writes.
+func (r Reader) Sample(ctx context.Context, image Details) (used uint64, written time.Time, _ error) {
 	// The objects are divided into runs of stride objects. One object of each run is checked, and stands for the whole run.
-	objects := (size + objectSize - 1) / objectSize
+	objects := (image.Size + image.objectSize - 1) / image.objectSize
 	stride := max((objects+sampleSize-1)/sampleSize, 1)
+	times := make([]time.Time, min((objects+stride-1)/stride, sampleSize)) // a forged size may overflow
 
-	for i := uint64(0); i*stride < objects; i++ {
-		// The position within the run varies. A fixed one would always, or never, hit the metadata at the start of a
-		// filesystem's block groups.
-		at := first
-		at.Name = fmt.Sprintf("%s.%016x", prefix, i*stride+i%stride)
-
-		modified, err := r.objects.Modified(ctx, at)
-		if ceph.NotFound(err) {
-			continue
-		}
-		if err != nil {
-			return 0, time.Time{}, err
-		}
-
-		used += stride * objectSize
-		if modified.After(written) {
-			written = modified
-		}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(ceph.ParallelReads)
+	for i := range uint64(len(times)) {
+		group.Go(func() (err error) {
+			// The position within the run varies. A fixed one would always, or never, hit the metadata at the start of a
+			// filesystem's block groups.
+			times[i], err = r.Written(ctx, image, i*stride+i%stride)
+			return err
+		})
 	}
-	return min(used, size), written, nil
+	if err := group.Wait(); err != nil {
+		return 0, time.Time{}, err
+	}
+
+	times = slices.DeleteFunc(times, time.Time.IsZero)
+	used = min(uint64(len(times))*stride*image.objectSize, image.Size)
+	return used, slices.MaxFunc(append(times, time.Time{}), time.Time.Compare), nil
 }
+
+// signaturesEnd is the offset at which the last of the signatures ends.
+const signaturesEnd = 0x10048
 
 // signatures are from the superblocks' definitions in Linux, and from the LUKS specification.
 var signatures = []struct {

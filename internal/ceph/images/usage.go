@@ -3,14 +3,15 @@ package images
 import (
 	"context"
 	"encoding/binary"
+	"maps"
 	"math/bits"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/progress"
 )
 
 // Usage is the size of an image and what it has allocated, in bytes. Used counts whole objects without snapshots, as
@@ -23,32 +24,28 @@ type Usage struct {
 }
 
 const (
-	// These are bits of the "features" and of the "flags" in an image's header.
-	featureObjectMap = 1 << 3
-	objectMapInvalid = 1
 	// maxObjectMap is enough for 64 TiB in objects of 4 MiB.
 	maxObjectMap = 4<<20 + 8<<10
-	// countTime limits the listing of objects, which takes hours in a large pool.
+	// countTime limits the listing of a pool's objects, which takes hours in a large pool.
 	countTime = 2 * time.Second
 )
 
-// unmappedImage is an image without a valid object map. Its use is found by counting the objects whose names start with prefix.
+// unmappedImage is an image without a valid object map. Its use is found by counting its objects.
 type unmappedImage struct {
-	usage      *Usage
-	prefix     string
-	objectSize uint64
+	Details
+	usage *Usage
 }
 
-// Usage reads the images in all RADOS namespaces of a replicated pool, except those in the trash. pools has the names of all
-// pools by ID. Without an object map, an image's use is known only if the objects of its data pool can be listed quickly.
-func (r Reader) Usage(ctx context.Context, pool string, pools map[int]string) ([]Usage, error) {
+// InPool lists the images in all RADOS namespaces of a replicated pool, except those in the trash. It reads no image, and so
+// leaves Size and Used to Measure or Estimate.
+func (r Reader) InPool(ctx context.Context, pool string) ([]Usage, error) {
 	namespaces, err := r.Namespaces(ctx, pool)
 	if err != nil {
 		return nil, err
 	}
 
 	var all []Usage
-	for _, namespace := range append(namespaces, "") {
+	for _, namespace := range append([]string{""}, namespaces...) {
 		at := Location{pool, namespace}
 		list, err := r.List(ctx, at)
 		if err != nil {
@@ -65,53 +62,55 @@ func (r Reader) Usage(ctx context.Context, pool string, pools map[int]string) ([
 			}
 		}
 	}
+	return all, nil
+}
 
-	// The headers are read in parallel. An image without a valid object map is left for the listing below.
+// Measure sets the Size and Used of images. pools has the names of all pools by ID. Without an object map, an image's use is
+// known only if the objects of its data pool can be listed quickly.
+func (r Reader) Measure(ctx context.Context, images []Usage, pools map[int]string) error {
 	var mu sync.Mutex
 	unmapped := map[string][]unmappedImage{} // by data pool
-	group, reading := errgroup.WithContext(ctx)
-	group.SetLimit(32)
-	for i := range all {
-		group.Go(func() error {
-			usage := &all[i]
-			header, err := r.optionalOmap(reading, usage.Location, "rbd_header."+usage.ID)
-			if err != nil {
-				return err
-			}
+	err := progress.Each(ctx, ceph.ParallelReads, images, func(ctx context.Context, usage *Usage) error {
+		details, exists, err := r.Details(ctx, usage.Image, pools)
+		if err != nil || !exists {
+			return err
+		}
 
-			prefix, _, _ := decodeString(header["object_prefix"])
-			if prefix == "" {
-				return nil // the image is being created or removed
-			}
+		usage.Size = details.Size
+		if details.hasObjectMap {
+			return r.readObjectMap(ctx, usage, details.objectSize)
+		}
 
-			usage.Size = number(header["size"])
-			objectSize := objectSizeOf(header)
-			hasValidObjectMap := number(header["features"])&featureObjectMap != 0 && number(header["flags"])&objectMapInvalid == 0
-			if hasValidObjectMap {
-				return r.readObjectMap(reading, usage, objectSize)
-			}
-
-			dataPool := pool
-			if id, ok := header["data_pool_id"]; ok {
-				dataPool = pools[int(number(id))]
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			unmapped[dataPool] = append(unmapped[dataPool], unmappedImage{usage, prefix, objectSize})
-			return nil
-		})
+		mu.Lock()
+		defer mu.Unlock()
+		unmapped[details.objectPool] = append(unmapped[details.objectPool], unmappedImage{details, usage})
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 
-	if err := group.Wait(); err != nil {
-		return nil, err
+	// The pools are listed at the same time, so that a large one does not use up the time of the others.
+	return progress.Each(ctx, ceph.ParallelReads, slices.Collect(maps.Keys(unmapped)), func(ctx context.Context, pool *string) error {
+		r.countObjects(ctx, *pool, unmapped[*pool])
+		return nil
+	})
+}
+
+// Estimate is Measure for one image, at a cost that does not depend on its pool: without an object map, it takes a Sample.
+func (r Reader) Estimate(ctx context.Context, usage *Usage, pools map[int]string) error {
+	details, exists, err := r.Details(ctx, usage.Image, pools)
+	if err != nil || !exists {
+		return err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, countTime)
-	defer cancel()
-	for dataPool, images := range unmapped {
-		r.countObjects(ctx, dataPool, images)
+	usage.Size = details.Size
+	if details.hasObjectMap {
+		return r.readObjectMap(ctx, usage, details.objectSize)
 	}
-	return all, nil
+	used, _, err := r.Sample(ctx, details)
+	usage.Used = &used
+	return err
 }
 
 // number decodes a little-endian integer of up to 8 bytes. A missing one is 0.
@@ -151,8 +150,11 @@ func (r Reader) readObjectMap(ctx context.Context, usage *Usage, objectSize uint
 	return nil
 }
 
-// countObjects sets the images' Used by listing their data pool. It leaves Used nil unless the listing ends before ctx does.
+// countObjects sets the images' Used by listing their data pool. It leaves Used nil unless the listing ends within countTime.
 func (r Reader) countObjects(ctx context.Context, pool string, images []unmappedImage) {
+	ctx, cancel := context.WithTimeout(ctx, countTime)
+	defer cancel()
+
 	counts := map[string]uint64{}
 	for _, image := range images {
 		counts[image.prefix] = 0

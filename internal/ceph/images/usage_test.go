@@ -3,7 +3,9 @@ package images_test
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -60,8 +62,8 @@ func TestUsage(t *testing.T) {
 		"damaged ?/20 invalid 4/20 mapped 16/20 unmapped 4/20 ": c,
 		"damaged ?/20 invalid ?/20 mapped 16/20 unmapped ?/20 ": endless{c},
 	} {
-		all, err := images.New(objects).Usage(ctx, "usage", nil)
-		must(err)
+		all, err := images.New(objects).InPool(ctx, "usage")
+		must(errors.Join(err, images.New(objects).Measure(ctx, all, nil)))
 		got := ""
 		for _, u := range all {
 			used := "?"
@@ -92,11 +94,23 @@ func TestUsageLimitsTheObjectSize(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	all, err := images.New(c).Usage(ctx, "order", nil)
+	all, err := images.New(c).InPool(ctx, "order")
+	err = errors.Join(err, images.New(c).Measure(ctx, all, nil))
 	if err != nil || len(all) != 1 || all[0].Used == nil {
 		t.Fatalf("Usage = %+v, %v, want one image with a known use", all, err)
 	}
 	if got, want := *all[0].Used, uint64(32<<20); got != want {
 		t.Errorf("Used = %d, want %d, the size of the largest object that RBD allows", got, want)
+	}
+}
+
+// Any client can write an image's header, and must not make the operator allocate by it.
+func TestSampleOfAForgedSizeIsLimited(t *testing.T) {
+	c, ctx := cluster(t), t.Context()
+	id := c.PutImage(cephtest.Image{Pool: "rbd", Name: "forged", Size: math.MaxUint64})
+	usage := images.Usage{Pool: "rbd", ID: id}
+	err := c.SetOmap(ctx, ceph.Object{Pool: "rbd", Name: "rbd_header." + id}, map[string][]byte{"order": {0}})
+	if err := errors.Join(err, images.New(c).Estimate(ctx, &usage, nil)); err != nil || usage.Used == nil || *usage.Used != 0 {
+		t.Errorf("Estimate = %+v, %v; want a use of 0", usage, err)
 	}
 }

@@ -31,6 +31,11 @@ const (
 // the client profile names another.
 const DefaultCephFSNamespace = "csi"
 
+// Omaps is the part of ceph.Objects that reading the journal needs.
+type Omaps interface {
+	Omap(ctx context.Context, at ceph.Object) (map[string][]byte, error)
+}
+
 // Location is a journal's pool and the client profile's optional RADOS namespace.
 type Location struct {
 	Pool, Namespace string
@@ -62,7 +67,7 @@ type Volume struct {
 }
 
 // ReadVolume returns the entry of an image or subvolume, and false if the drivers have not created it as a volume.
-func ReadVolume(ctx context.Context, objects ceph.Objects, at Location, name string) (Volume, bool, error) {
+func ReadVolume(ctx context.Context, objects Omaps, at Location, name string) (Volume, bool, error) {
 	keys, err := read(ctx, objects, at, volumePrefix, name)
 	if err != nil {
 		return Volume{}, false, err
@@ -77,7 +82,7 @@ func ReadVolume(ctx context.Context, objects ceph.Objects, at Location, name str
 }
 
 // NFSCluster returns the NFS cluster in which the driver has exported a subvolume, or "".
-func NFSCluster(ctx context.Context, objects ceph.Objects, at Location, subvolume string) (string, error) {
+func NFSCluster(ctx context.Context, objects Omaps, at Location, subvolume string) (string, error) {
 	keys, err := read(ctx, objects, at, volumePrefix, subvolume)
 	return string(keys[keyNFSCluster]), err
 }
@@ -90,7 +95,7 @@ type Snapshot struct {
 // BackingSnapshot returns the snapshot that a read-only CephFS volume is served from. subvolume is the
 // name in its PersistentVolume, which does not exist in Ceph for such a volume. The result is zero
 // for any other volume, and if the journal lacks an entry.
-func BackingSnapshot(ctx context.Context, objects ceph.Objects, at Location, subvolume string) (Snapshot, error) {
+func BackingSnapshot(ctx context.Context, objects Omaps, at Location, subvolume string) (Snapshot, error) {
 	volume, err := read(ctx, objects, at, volumePrefix, subvolume)
 	if err != nil {
 		return Snapshot{}, err
@@ -103,7 +108,7 @@ func BackingSnapshot(ctx context.Context, objects ceph.Objects, at Location, sub
 }
 
 // read returns the keys of an entry, and none if it does not exist.
-func read(ctx context.Context, objects ceph.Objects, at Location, prefix, name string) (map[string][]byte, error) {
+func read(ctx context.Context, objects Omaps, at Location, prefix, name string) (map[string][]byte, error) {
 	object, ok := entry(at, prefix, name)
 	if !ok {
 		return map[string][]byte{}, nil

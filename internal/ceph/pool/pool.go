@@ -70,6 +70,15 @@ func (c Client) List(ctx context.Context) ([]Detail, error) {
 	return slices.Clone(pools), err
 }
 
+// NamesByID returns the names of pools by their IDs.
+func NamesByID(pools []Detail) map[int]string {
+	names := map[int]string{}
+	for _, p := range pools {
+		names[p.ID] = p.Name
+	}
+	return names
+}
+
 // Names lists all pools.
 func (c Client) Names(ctx context.Context) ([]string, error) {
 	return ceph.MonJSON[[]string](ctx, c.c, ceph.Query("osd pool ls"))

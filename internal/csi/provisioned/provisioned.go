@@ -7,6 +7,7 @@
 package provisioned
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/csi/handle"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/progress"
 )
 
 // Keys of the metadata of an image or subvolume.
@@ -36,8 +37,8 @@ const (
 	keyPV        = "csi.storage.k8s.io/pv/name"
 )
 
-// parallel limits the volumes that are read at once. Reading an image takes one of its objects, usually 4 MiB.
-const parallel = 4
+// maxSampled limits the images of one listing whose objects are sampled, which takes up to 256 requests for each.
+const maxSampled = 64
 
 // Place is a pool with a RADOS namespace, or else a filesystem with a subvolume group.
 type Place struct {
@@ -71,10 +72,12 @@ type Volume struct {
 	// PVC is the name of the PVC in Namespace that the driver has recorded, or "". It is the volume's first PVC, unless the
 	// driver runs with generateOMapInfo.
 	PVC string
-	// Used is in bytes. Written is the latest write that is known, and there may have been later ones: see images.Details
+	// Used is in bytes. Written is the latest write that is known, and there may have been later ones: see images.Reader.Sample
 	// and fs.SubvolumeInfo. A time that is not known is zero.
 	Used             uint64
 	Created, Written time.Time
+	// UseUnknown is true for an image that was not sampled. Its Used is 0, and Written is the time of its first object.
+	UseUnknown bool
 }
 
 // primeName matches the PVC for which a populator, such as VolSync's or CDI's, has a volume created. The populator then
@@ -105,17 +108,27 @@ type Query struct {
 	// Skip names pools and filesystems that are not read at all. It may also name images and subvolumes: those are still
 	// read, but an error leaves them out instead of failing the listing.
 	Skip []string
-	// Except has the UUIDs of the volumes that are not read.
+	// Except has the volumes that are not read, each as its UUID or as in Volume.String.
 	Except []string
+	// UUIDs and Claim select the volumes that have one of these UUIDs or that recorded PVC. A Claim without a name stands for
+	// all PVCs of its namespace. If both are empty, all volumes are selected.
+	UUIDs []string
+	Claim types.NamespacedName
+	// NoContent leaves out Volume.Content, and NoSample the use of images.
+	NoContent, NoSample bool
 	// IgnoreDeleted skips the pools of a filesystem that does not exist. After a rebuild of the mons, they may hold volumes.
 	IgnoreDeleted bool
 	// JournalNamespaces has the RADOS namespaces of the filesystems' journals, in addition to the default one.
 	JournalNamespaces []string
 }
 
-// List returns the volumes of all pools and filesystems, sorted by place and name. It fails if any read does.
+// List returns the selected volumes of all pools and filesystems, sorted by place and name. It fails if any read does, and then
+// also returns the subvolumes that it has read, because reading those again is slow.
 func List(ctx context.Context, commander ceph.Commander, query Query) ([]Volume, error) {
-	volumes := lister{Query: query, ceph: commander, objects: ceph.ObjectsOf(commander), pools: map[int]string{}, except: sets.New(query.Except...)}
+	volumes := lister{
+		Query: query, ceph: commander, objects: ceph.ObjectsOf(commander),
+		except: sets.New(query.Except...), uuids: sets.New(query.UUIDs...),
+	}
 	if volumes.objects == nil {
 		return nil, errors.New("this connection cannot read objects")
 	}
@@ -124,9 +137,7 @@ func List(ctx context.Context, commander ceph.Commander, query Query) ([]Volume,
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range pools {
-		volumes.pools[p.ID] = p.Name
-	}
+	volumes.pools = pool.NamesByID(pools)
 
 	// The filesystems come first, because they are the last to become available after an outage.
 	if err := volumes.addSubvolumes(ctx, pools); err != nil {
@@ -142,59 +153,110 @@ func List(ctx context.Context, commander ceph.Commander, query Query) ([]Volume,
 	return volumes.readAll(ctx)
 }
 
-// lister works in two phases. addImages and addSubvolumes list the names and queue a read for each, and readAll runs
-// those reads in parallel.
+// lister works in two phases. addImages and addSubvolumes list the names, and readAll reads those that may be selected.
 type lister struct {
 	Query
-	ceph    ceph.Commander
-	objects ceph.Objects
-	except  sets.Set[string]
+	ceph          ceph.Commander
+	objects       ceph.Objects
+	except, uuids sets.Set[string]
 	// pools has the names of all pools by ID.
-	pools map[int]string
-	// reads has a function for each image and subvolume. It returns nil for one that is no volume.
-	reads []func(context.Context) (*Volume, error)
+	pools              map[int]string
+	images, subvolumes []candidate
 }
 
-// add queues the read of the image or subvolume with this name, honoring Query.Except and Query.Skip.
-func (l *lister) add(name string, read func(context.Context) (*Volume, error)) {
-	if l.except.Has(UUIDOf(name)) {
-		return
-	}
+// candidate is an image or subvolume that may be a selected volume.
+type candidate struct {
+	Volume
+	// imageID is that of an image, and metadataPool that of a subvolume's filesystem.
+	imageID, metadataPool string
+	// selected is set once the volume has been read in full. details then has the header of an image.
+	selected bool
+	details  images.Details
+}
 
-	l.reads = append(l.reads, func(ctx context.Context) (*Volume, error) {
-		v, err := read(ctx)
-		if err != nil && slices.ContainsFunc(l.Skip, func(skipped string) bool { return path.Base(skipped) == name }) {
-			return nil, nil
-		}
-		return v, err
-	})
+// mayBeSelected reports whether the name of a volume leaves it open that the query selects it.
+func (l *lister) mayBeSelected(v Volume) bool {
+	uuid := UUIDOf(v.Name)
+	byUUIDAlone := len(l.UUIDs) > 0 && l.Claim.Namespace == ""
+	return !l.except.HasAny(uuid, v.String()) && (!byUUIDAlone || l.uuids.Has(uuid))
+}
+
+// selects completes mayBeSelected for a volume whose recorded PVC has been read.
+func (l *lister) selects(v Volume) bool {
+	if l.Claim.Namespace == "" || l.uuids.Has(UUIDOf(v.Name)) {
+		return true
+	}
+	claim := v.Claim()
+	return claim == types.NamespacedName{Namespace: l.Claim.Namespace, Name: cmp.Or(l.Claim.Name, claim.Name)}
 }
 
 // UUIDOf returns the end of the name or handle of a volume, where the drivers put its UUID.
 func UUIDOf(name string) string { return name[max(len(name)-handle.UUIDLen, 0):] }
 
 func (l *lister) readAll(ctx context.Context) ([]Volume, error) {
-	found := make([]*Volume, len(l.reads))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallel)
-	for i, read := range l.reads {
-		group.Go(func() (err error) {
-			found[i], err = read(ctx)
-			return err
-		})
+	subvolumes, err := l.readSelected(ctx, fs.ParallelCommands, l.subvolumes, l.readSubvolume)
+	if err != nil {
+		return sorted(subvolumes), err
 	}
-	if err := group.Wait(); err != nil {
-		return nil, err
+	images, err := l.readSelected(ctx, ceph.ParallelReads, l.images, l.readImage)
+	if err != nil {
+		return sorted(subvolumes), err
 	}
 
-	volumes := []Volume{}
-	for _, v := range found {
-		if v != nil {
-			volumes = append(volumes, *v)
+	if !l.NoSample {
+		l.sample(ctx, images)
+	}
+	return sorted(append(subvolumes, images...)), ctx.Err()
+}
+
+// readSelected returns the candidates that read has selected, even after an error.
+func (l *lister) readSelected(ctx context.Context, parallel int, all []candidate, read func(context.Context, *candidate) error) ([]candidate, error) {
+	all = slices.DeleteFunc(all, func(c candidate) bool { return !l.mayBeSelected(c.Volume) })
+	err := progress.Each(ctx, parallel, all, func(ctx context.Context, c *candidate) error {
+		err := read(ctx, c)
+		if err != nil && slices.ContainsFunc(l.Skip, func(skipped string) bool { return path.Base(skipped) == c.Name }) {
+			return nil
 		}
+		return err
+	})
+	return slices.DeleteFunc(all, func(c candidate) bool { return !c.selected }), err
+}
+
+func sorted(found []candidate) []Volume {
+	volumes := []Volume{}
+	for _, c := range found {
+		volumes = append(volumes, c.Volume)
 	}
 	slices.SortFunc(volumes, func(a, b Volume) int { return strings.Compare(a.String(), b.String()) })
-	return volumes, nil
+	return volumes
+}
+
+// sample sets the use and the last write of images. They help a user to choose between the volumes of one PVC, so in a long list
+// only such volumes are sampled. No decision depends on the result, so a failed read only leaves the use unknown.
+func (l *lister) sample(ctx context.Context, all []candidate) {
+	perClaim := map[types.NamespacedName]int{}
+	for _, c := range all {
+		perClaim[c.Claim()]++
+	}
+
+	var chosen []*candidate
+	for i := range all {
+		if len(all) <= maxSampled || perClaim[all[i].Claim()] > 1 {
+			chosen = append(chosen, &all[i])
+		}
+	}
+
+	chosen = chosen[:min(len(chosen), maxSampled)]
+	for i, c := range chosen {
+		progress.Report(ctx, progress.Count{Done: i, Total: len(chosen)})
+		used, written, err := images.New(l.objects).Sample(ctx, c.details)
+		if err != nil {
+			return
+		}
+		c.Used = used
+		c.Written = written
+		c.UseUnknown = false
+	}
 }
 
 // String returns where the volume is stored.
@@ -214,35 +276,47 @@ func (l *lister) addImages(ctx context.Context, detail pool.Detail) error {
 		}
 		for _, image := range list {
 			if !image.Trashed {
-				l.add(image.Name, func(ctx context.Context) (*Volume, error) { return l.readImage(ctx, detail.ID, image) })
+				volume := Volume{Pool: image.Pool, RadosNamespace: image.Namespace, Name: image.Name, PlaceID: int64(detail.ID), UseUnknown: true}
+				l.images = append(l.images, candidate{Volume: volume, imageID: image.ID})
 			}
 		}
 	}
 	return nil
 }
 
-// readImage returns nil if the image has no journal entry, or is gone.
-func (l *lister) readImage(ctx context.Context, poolID int, image images.Image) (*Volume, error) {
+// readImage does not select an image that has no journal entry, or is gone.
+func (l *lister) readImage(ctx context.Context, c *candidate) error {
+	image := images.Image{Pool: c.Pool, Namespace: c.RadosNamespace, ID: c.imageID, Name: c.Name}
 	entry, found, err := journal.ReadVolume(ctx, l.objects, journal.Location(image.Location), image.Name)
 	if err != nil || !found {
-		return nil, err
+		return err
 	}
-	details, found, err := images.New(l.objects).Details(ctx, image, l.pools)
+	reader := images.New(l.objects)
+	c.details, found, err = reader.Details(ctx, image, l.pools)
 	if err != nil || !found {
-		return nil, err
+		return err
 	}
 
-	volume := &Volume{
-		Pool: image.Pool, RadosNamespace: image.Namespace, Volume: entry, Name: image.Name, PlaceID: int64(poolID),
-		Size: details.Size, DataPool: details.DataPool, Content: details.Content,
-		Used: details.Used, Created: details.Created, Written: details.Written,
+	c.setRecord(entry, c.details.Metadata)
+	if !l.selects(c.Volume) {
+		return nil
 	}
-	volume.setOwner(details.Metadata)
-	return volume, nil
+
+	c.Size = c.details.Size
+	c.DataPool = c.details.DataPool
+	c.Created = c.details.Created
+	c.Written, err = reader.Written(ctx, c.details, 0)
+	if err == nil && !l.NoContent {
+		c.Content, err = reader.Content(ctx, c.details)
+	}
+	c.selected = err == nil
+	return err
 }
 
-// setOwner takes the PVC from the metadata, unless that is of another volume: a clone inherits the metadata of its source.
-func (v *Volume) setOwner(metadata map[string]string) {
+// setRecord sets the journal's entry. It takes the PVC from the metadata, unless that is of another volume: a clone inherits the
+// metadata of its source.
+func (v *Volume) setRecord(entry journal.Volume, metadata map[string]string) {
+	v.Volume = entry
 	if metadata[keyPV] == v.Request && metadata[keyNamespace] != "" {
 		v.Namespace = metadata[keyNamespace]
 		v.PVC = metadata[keyPVC]
@@ -284,42 +358,50 @@ func (l *lister) addSubvolumes(ctx context.Context, pools []pool.Detail) error {
 				return err
 			}
 			for _, subvolume := range subvolumes {
-				l.add(subvolume, func(ctx context.Context) (*Volume, error) { return l.readSubvolume(ctx, filesystem, group, subvolume) })
+				volume := Volume{Filesystem: name, Group: groupName, Name: subvolume, PlaceID: int64(filesystem.ID)}
+				l.subvolumes = append(l.subvolumes, candidate{Volume: volume, metadataPool: l.pools[filesystem.MDSMap.MetadataPool]})
 			}
 		}
 	}
 	return nil
 }
 
-// readSubvolume returns nil if the subvolume has no journal entry, or is not complete.
-func (l *lister) readSubvolume(ctx context.Context, filesystem fs.Filesystem, group fs.Group, name string) (*Volume, error) {
-	entry, found, err := l.findEntry(ctx, l.pools[filesystem.MDSMap.MetadataPool], name)
+// readSubvolume does not select a subvolume that has no journal entry, or is not complete.
+func (l *lister) readSubvolume(ctx context.Context, c *candidate) error {
+	entry, found, err := l.findEntry(ctx, c.metadataPool, c.Name)
 	if err != nil || !found {
-		return nil, err
+		return err
 	}
 
-	// An unfinished clone holds no data of its own, and a deleted subvolume remains only for its snapshots.
-	info, err := group.Subvolume(ctx, l.ceph, name)
-	if ceph.Again(err) || ceph.NotFound(err) {
-		return nil, nil
+	group := fs.Group{FS: c.Filesystem, Name: c.Group}
+	metadata, err := group.Metadata(ctx, l.ceph, c.Name)
+	c.setRecord(entry, metadata)
+	if err != nil || !l.selects(c.Volume) {
+		return ignoreIncomplete(err)
 	}
+
+	info, err := group.Subvolume(ctx, l.ceph, c.Name)
 	if err != nil || info.State != "complete" {
-		return nil, err
+		return ignoreIncomplete(err)
 	}
 
-	metadata, err := group.Metadata(ctx, l.ceph, name)
-	if err != nil {
-		return nil, err
-	}
+	c.Size = uint64(max(info.Quota, 0))
+	c.DataPool = info.DataPool
+	c.Path = info.Path
+	c.Used = info.Used
+	c.Created, _ = time.Parse(time.DateTime, info.Created) // it stays unknown otherwise
+	c.Written, _ = time.Parse(time.DateTime, info.Changed)
+	c.selected = true
+	return nil
+}
 
-	volume := &Volume{
-		Filesystem: group.FS, Group: group.Name, Volume: entry, Name: name, PlaceID: int64(filesystem.ID),
-		Size: uint64(max(info.Quota, 0)), DataPool: info.DataPool, Path: info.Path, Used: info.Used,
+// ignoreIncomplete drops the errors for an unfinished clone, which holds no data of its own, and for a deleted subvolume, which
+// remains only for its snapshots.
+func ignoreIncomplete(err error) error {
+	if ceph.Again(err) || ceph.NotFound(err) {
+		return nil
 	}
-	volume.Created, _ = time.Parse(time.DateTime, info.Created) // it stays unknown otherwise
-	volume.Written, _ = time.Parse(time.DateTime, info.Changed)
-	volume.setOwner(metadata)
-	return volume, nil
+	return err
 }
 
 // findEntry looks for a subvolume's journal entry in each RADOS namespace that may hold the journal.

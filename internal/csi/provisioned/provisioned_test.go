@@ -1,12 +1,17 @@
 package provisioned
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
@@ -181,5 +186,101 @@ func TestFilesystemWithOnlyItsPoolsIsNotEmpty(t *testing.T) {
 	}
 	if found, err := List(t.Context(), f.Cluster, Query{Skip: []string{"fs"}}); err != nil || len(found) != 4 {
 		t.Errorf("without that filesystem: got %v, %v; want the images", found, err)
+	}
+}
+
+func TestQuerySelects(t *testing.T) {
+	f := newFixture(t)
+	for want, query := range map[string]Query{
+		"2":     {UUIDs: []string{uuidPrefix + "2"}},
+		"5":     {Claim: types.NamespacedName{Namespace: "shop", Name: "claim-of-pv5"}},
+		"24":    {UUIDs: []string{uuidPrefix + "2"}, Claim: types.NamespacedName{Namespace: "shop", Name: "claim-of-pv4"}},
+		"51234": {Claim: types.NamespacedName{Namespace: "shop"}},
+		"":      {Claim: types.NamespacedName{Namespace: "web"}},
+		"1234":  {Except: []string{"fs:csi/csi-vol-" + uuidPrefix + "5"}},
+	} {
+		found, err := List(t.Context(), f.Cluster, query)
+		got := ""
+		for _, v := range found {
+			got += v.Name[len(v.Name)-1:]
+		}
+		if got != want || err != nil {
+			t.Errorf("%+v selects the volumes %q, with the error %v; want %q", query, got, err, want)
+		}
+	}
+}
+
+// addClaimed adds an image of 10 GiB for each of the names of PVCs.
+func (f fixture) addClaimed(pvcs []string) {
+	for i, pvc := range pvcs {
+		uuid := fmt.Sprintf("00000000-0000-0000-0000-%012d", i)
+		image := cephtest.Image{Pool: "rbd", Name: "csi-vol-" + uuid, Size: 10 << 30}
+		f.PutImage(image)
+		for key, value := range map[string]string{keyPV: "pv", keyNamespace: "many", keyPVC: pvc} {
+			f.SetImageMetadata(image, key, value)
+		}
+		f.must(ceph.Reply{}, f.SetOmap(f.t.Context(), ceph.Object{Pool: "rbd", Name: "csi.volume." + uuid}, map[string][]byte{"csi.volname": []byte("pv")}))
+	}
+}
+
+// counted counts the reads of objects, and the bytes that they ask for.
+type counted struct {
+	*cephtest.Cluster
+	stats, bytes atomic.Int64
+}
+
+func (c *counted) Modified(ctx context.Context, at ceph.Object) (time.Time, error) {
+	c.stats.Add(1)
+	return c.Cluster.Modified(ctx, at)
+}
+
+func (c *counted) ReadObject(ctx context.Context, at ceph.Object, limit int) ([]byte, error) {
+	c.bytes.Add(int64(limit))
+	return c.Cluster.ReadObject(ctx, at, limit)
+}
+
+func (c *counted) ReadStart(ctx context.Context, at ceph.Object, length int) ([]byte, error) {
+	c.bytes.Add(int64(length))
+	return c.Cluster.ReadStart(ctx, at, length)
+}
+
+// A restore lists all volumes. It samples only those between which the user must choose, and at most maxSampled.
+func TestLongListSamplesOnlyTheVolumesOfOnePVC(t *testing.T) {
+	const count = 300
+	for sharing, wantSampled := range map[int]int64{0: 0, 2: 2, count: maxSampled} {
+		pvcs := slices.Repeat([]string{"shared"}, count)
+		for i := sharing; i < count; i++ {
+			pvcs[i] = fmt.Sprint("data-", i)
+		}
+		f := newFixture(t)
+		f.addClaimed(pvcs)
+		c := &counted{Cluster: f.Cluster}
+
+		found, err := List(t.Context(), c, Query{Claim: types.NamespacedName{Namespace: "many"}})
+		f.must(ceph.Reply{}, err)
+		sampled := slices.DeleteFunc(slices.Clone(found), func(v Volume) bool { return v.UseUnknown })
+		if len(found) != count || int64(len(sampled)) != wantSampled {
+			t.Errorf("%d volumes share a PVC: %d of %d have a use, want %d of %d", sharing, len(sampled), len(found), wantSampled, count)
+		}
+		if stats, bytes := c.stats.Load(), c.bytes.Load(); stats != count+256*wantSampled || bytes > count*65<<10 {
+			t.Errorf("%d volumes share a PVC: got %d stats and %d bytes, want one stat and 65 KiB for each volume, and the samples", sharing, stats, bytes)
+		}
+	}
+}
+
+func TestFailedListReturnsItsSubvolumes(t *testing.T) {
+	f := newFixture(t)
+	f.Inject(cephtest.Fault{Prefix: "rados read", Errno: syscall.EIO})
+	if found, err := List(t.Context(), f.Cluster, Query{}); err == nil || len(found) != 1 || found[0].Filesystem != "fs" {
+		t.Errorf("got %v, %v; want the subvolume and an error", found, err)
+	}
+}
+
+// The signature of Btrfs is the farthest from the start.
+func TestBtrfsIsRecognized(t *testing.T) {
+	f := newFixture(t)
+	f.addImage("6", "pv6", strings.Repeat("\x00", 0x10040)+"_BHRfS_M and more")
+	if found, err := List(t.Context(), f.Cluster, Query{UUIDs: []string{uuidPrefix + "6"}}); err != nil || found[0].Content != "btrfs" {
+		t.Errorf("got %+v, %v; want btrfs", found, err)
 	}
 }

@@ -94,6 +94,10 @@ func (r readOnlyCeph) ReadObject(ctx context.Context, at ceph.Object, limit int)
 	return r.backend.ReadObject(ctx, at, limit)
 }
 
+func (r readOnlyCeph) ReadStart(ctx context.Context, at ceph.Object, length int) ([]byte, error) {
+	return r.backend.ReadStart(ctx, at, length)
+}
+
 func (r readOnlyCeph) Modified(ctx context.Context, at ceph.Object) (time.Time, error) {
 	return r.backend.Modified(ctx, at)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
+	"github.com/castellan-storage/castellan/internal/progress"
 	"github.com/castellan-storage/castellan/internal/storage/keptbuckets"
 )
 
@@ -53,7 +54,9 @@ const (
 func purge(ctx context.Context, p *plugin.Plugin, records []keptbuckets.Record, confirm string, evenIfRetained bool) (none plugin.Outcome, _ error) {
 	var lines []string
 	var doomed []keptbuckets.Record
-	for _, record := range records {
+	shown := p.ShowProgress(ctx, "Read %d of %d kept buckets")
+	for i, record := range records {
+		progress.Report(shown, progress.Count{Done: i, Total: len(records)})
 		store, err := findStore(ctx, p, record)
 		if err != nil {
 			return none, err
@@ -84,7 +87,10 @@ func purge(ctx context.Context, p *plugin.Plugin, records []keptbuckets.Record, 
 	if err := checkUnused(ctx, p, doomed); err != nil {
 		return none, err
 	}
-	for _, record := range records {
+	shown = p.ShowProgress(ctx, "Handed %d of %d buckets to the operator")
+	for i, record := range records {
+		progress.Report(shown, progress.Count{Done: i, Total: len(records)})
+
 		// The policy holds the operator to what was confirmed, even if a store that was gone is created again.
 		policy := corev1.PersistentVolumeReclaimRetain
 		if slices.Contains(doomed, record) {

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/budget"
@@ -86,14 +87,22 @@ func podsWithVolumes(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluste
 	}
 
 	claims := sets.New(slices.Collect(maps.Values(byVolume))...)
+	namespaces := sets.New[string]()
+	for claim := range claims {
+		namespaces.Insert(claim.Namespace)
+	}
+
+	// A pod can use only the PVCs of its own namespace. A volume that has never had a PVC has none.
 	var users []string
-	err = kube.Each(ctx, p.Client, &corev1.PodList{}, func(pod *corev1.Pod) {
-		if pod.Spec.NodeName != "" && claims.HasAny(plugin.PVCsOf(pod)...) {
-			users = append(users, pod.Namespace+"/"+pod.Name)
+	for namespace := range namespaces.Delete("") {
+		err := kube.Each(ctx, p.Client, &corev1.PodList{}, func(pod *corev1.Pod) {
+			if pod.Spec.NodeName != "" && claims.HasAny(plugin.PVCsOf(pod)...) {
+				users = append(users, pod.Namespace+"/"+pod.Name)
+			}
+		}, client.InNamespace(namespace))
+		if err != nil {
+			return "", plugin.Explain(err, "listing the pods of namespace "+namespace)
 		}
-	})
-	if err != nil {
-		return "", plugin.Explain(err, "listing the pods of all namespaces")
 	}
 
 	slices.Sort(users)

@@ -17,16 +17,15 @@ import (
 	"net/rpc"
 	"net/rpc/jsonrpc"
 	"os"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/wait"
+
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/images"
-	"github.com/castellan-storage/castellan/internal/ceph/journal"
-	"github.com/castellan-storage/castellan/internal/ceph/pool"
-	"github.com/castellan-storage/castellan/internal/csi/provisioned"
-	"github.com/castellan-storage/castellan/internal/storage/consumers"
-	"github.com/castellan-storage/castellan/internal/storage/usage"
+	"github.com/castellan-storage/castellan/internal/progress"
 )
 
 // QuorumTimeout is how long a diagnosis waits for the mons. It covers one election.
@@ -85,8 +84,13 @@ func (s Server) Listen(ctx context.Context, socket string) error {
 func (s Server) Serve(ctx context.Context, in io.Reader, out io.Writer) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
+	latest := new(atomic.Pointer[progress.Count])
+	latest.Store(&progress.Count{})
+	ctx = progress.To(ctx, func(count progress.Count) { latest.Store(&count) })
+
 	server := rpc.NewServer()
-	_ = server.RegisterName("Operator", session{ctx, s}) // fails only for a type without methods
+	_ = server.RegisterName("Operator", session{ctx, s, latest}) // fails only for a type without methods
 	server.ServeCodec(jsonrpc.NewServerCodec(stream{in, out, cancel}))
 }
 
@@ -117,8 +121,9 @@ func (s stream) Close() error {
 // session is the operator's end of one connection. net/rpc offers its exported methods to the plugin, where the method of
 // Client with the same name calls each. By net/rpc's convention, a method stores its result through its second argument.
 type session struct {
-	ctx    context.Context
-	server Server
+	ctx      context.Context
+	server   Server
+	progress *atomic.Pointer[progress.Count]
 }
 
 // Ping shows that the connection works.
@@ -155,111 +160,10 @@ func (s session) Ceph(call CephCall, result *CephResult) error {
 	return err
 }
 
-// Images reads the usage of the images in all RBD pools, which takes too many requests to relay them.
-func (s session) Images(namespace string, result *[]images.Usage) error {
-	commander, err := s.server.Ceph(s.ctx, namespace)
-	if err != nil {
-		return err
-	}
-	objects := ceph.ObjectsOf(commander)
-	if objects == nil {
-		return errors.New("the operator's connection to this cluster cannot read images")
-	}
-
-	pools, err := pool.New(commander).List(s.ctx)
-	if err != nil {
-		return err
-	}
-	names := map[int]string{}
-	for _, p := range pools {
-		names[p.ID] = p.Name
-	}
-
-	*result = []images.Usage{} // the JSON-RPC client takes a null result for an error
-	for _, p := range pools {
-		if p.Type == pool.TypeReplicated && p.HasApplication("rbd") {
-			found, err := images.New(objects).Usage(s.ctx, p.Name, names)
-			if err != nil {
-				return err
-			}
-			*result = append(*result, found...)
-		}
-	}
+// Progress returns how far the latest long call of the connection is.
+func (s session) Progress(_ bool, count *progress.Count) error {
+	*count = *s.progress.Load()
 	return nil
-}
-
-// Images returns the usage of all RBD images of the cluster in a namespace.
-func (c *Client) Images(ctx context.Context, namespace string) ([]images.Usage, error) {
-	return c.call[[]images.Usage](ctx, "Images", namespace)
-}
-
-// JournalCall names a CephFS volume of the cluster in Namespace, and its CSI journal.
-type JournalCall struct {
-	Namespace string
-	Journal   journal.Location
-	Subvolume string
-}
-
-// BackingSnapshot reads the CSI journal.
-func (s session) BackingSnapshot(call JournalCall, result *journal.Snapshot) error {
-	c, err := s.server.Ceph(s.ctx, call.Namespace)
-	if err != nil {
-		return err
-	}
-
-	objects := ceph.ObjectsOf(c)
-	if objects == nil {
-		return errors.New("the operator's connection to this cluster cannot read objects")
-	}
-	*result, err = journal.BackingSnapshot(s.ctx, objects, call.Journal, call.Subvolume)
-	return err
-}
-
-// BackingSnapshot has the operator look up, in the CSI journal, the snapshot that backs a CephFS volume.
-func (c *Client) BackingSnapshot(ctx context.Context, volume JournalCall) (journal.Snapshot, error) {
-	return c.call[journal.Snapshot](ctx, "BackingSnapshot", volume)
-}
-
-// ActivityCall names an image or subvolume of the cluster in Namespace.
-type ActivityCall struct {
-	Namespace string
-	At        consumers.Location
-}
-
-// Activity asks Ceph who uses an image or subvolume.
-func (s session) Activity(call ActivityCall, result *usage.Activity) error {
-	c, err := s.server.Ceph(s.ctx, call.Namespace)
-	if err != nil {
-		return err
-	}
-	*result, err = usage.ReadActivity(s.ctx, c, call.At)
-	return err
-}
-
-// Activity has the operator call usage.ReadActivity.
-func (c *Client) Activity(ctx context.Context, namespace string, at consumers.Location) (usage.Activity, error) {
-	return c.call[usage.Activity](ctx, "Activity", ActivityCall{namespace, at})
-}
-
-// VolumesCall selects volumes of the cluster in Namespace.
-type VolumesCall struct {
-	Namespace string
-	provisioned.Query
-}
-
-// Volumes reads the CSI drivers' records of their volumes.
-func (s session) Volumes(call VolumesCall, result *[]provisioned.Volume) error {
-	c, err := s.server.Ceph(s.ctx, call.Namespace)
-	if err != nil {
-		return err
-	}
-	*result, err = provisioned.List(s.ctx, c, call.Query)
-	return err
-}
-
-// Volumes has the operator list the volumes that the CSI drivers have recorded in Ceph; see provisioned.List.
-func (c *Client) Volumes(ctx context.Context, namespace string, q provisioned.Query) ([]provisioned.Volume, error) {
-	return c.call[[]provisioned.Volume](ctx, "Volumes", VolumesCall{namespace, q})
 }
 
 // Relay copies between a socket and the given streams until either side ends.
@@ -325,6 +229,24 @@ func (c *Client) call[T any](ctx context.Context, method string, args any) (zero
 	case <-ctx.Done():
 		return zero, ctx.Err()
 	}
+}
+
+// longCall is call for a method that reads many volumes, and reports the operator's progress to ctx every second. It has no time
+// limit: the operator limits each of its requests to Ceph, and stops at the first that fails.
+func (c *Client) longCall[T any](ctx context.Context, method string, args any) (T, error) {
+	var polling sync.WaitGroup
+	defer polling.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+
+	polling.Go(func() {
+		_ = wait.PollUntilContextCancel(ctx, time.Second, false, func(ctx context.Context) (bool, error) {
+			count, err := c.call[progress.Count](ctx, "Progress", true)
+			progress.Report(ctx, count)
+			return false, err // the call itself fails if the connection does
+		})
+	})
+	return c.call[T](ctx, method, args)
 }
 
 // Ceph returns the Commander of the cluster in a namespace. It sends commands only, and cannot read RADOS objects.

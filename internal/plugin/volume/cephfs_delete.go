@@ -47,16 +47,17 @@ func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string
 	}
 
 	object := layout.prefix + usage.UUIDOf(cmp.Or(snapshot, subvolume))
-	request, err := c.journalValue(ctx, object, layout.requestKey)
+	keys, err := c.readJournal(ctx, c.filesystems[0], object)
 	if err != nil {
 		return none, err
 	}
+	request := string(keys[layout.requestKey])
 
 	loss, err := c.checkUnused(ctx, entry, request)
 	if err != nil {
 		return none, err
 	}
-	if err := c.checkJournal(ctx, entry, object); err != nil {
+	if err := c.checkJournal(entry, keys); err != nil {
 		return none, err
 	}
 	if err := c.checkGroup(ctx, entry); err != nil {
@@ -75,35 +76,41 @@ func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string
 		}
 	}
 
-	if err := c.removeExport(ctx, object); err != nil {
+	if err := c.removeExport(ctx, string(keys["csi.nfs.cluster"]), object); err != nil {
 		return none, err
 	}
 	if err := remove.Do(ctx, c.ceph); err != nil {
 		return none, err
 	}
-	if _, err := c.runOnJournal(ctx, "rmomapkey", layout.directory, layout.prefix+request); err != nil {
+	if err := c.changeJournal(ctx, "rmomapkey", layout.directory, layout.prefix+request); err != nil {
 		return none, err
 	}
-	if _, err := c.runOnJournal(ctx, "rm", object); err != nil {
+	if err := c.changeJournal(ctx, "rm", object); err != nil {
 		return none, err
 	}
 	return plugin.Done("%s is deleted.", entry.name()), nil
 }
 
-// checkJournal fails unless the journal object describes e. Ceph reports success for the removal of a name that
+// changeJournal runs rados on CSI's journal in the first filesystem of c. An object that does not exist is no error.
+func (c *CephFS) changeJournal(ctx context.Context, args ...string) error {
+	rados := []string{"rados", "--pool", c.filesystems[0].MetadataPool, "--namespace", c.RadosNamespace}
+	_, err := c.p.ToolOutput(ctx, c.cluster.Namespace, append(rados, args...)...)
+	if plugin.ToolNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+// checkJournal fails unless the keys of a journal object describe e. Ceph reports success for the removal of a name that
 // does not exist, so with a wrong name Delete would remove only the journal entry of the real subvolume.
-func (c *CephFS) checkJournal(ctx context.Context, e Entry, object string) error {
+func (c *CephFS) checkJournal(e Entry, keys map[string][]byte) error {
 	want := map[string]string{"csi.imagename": e.Subvolume}
 	if e.Snapshot != "" {
 		want = map[string]string{"csi.imagename": e.Snapshot, "csi.source": e.Subvolume}
 	}
 
 	for key, value := range want {
-		got, err := c.journalValue(ctx, object, key)
-		if err != nil {
-			return err
-		}
-		if got != value {
+		if string(keys[key]) != value {
 			return fmt.Errorf("%s is not in CSI's journal in RADOS namespace %q: "+
 				"it is already deleted, or this cluster's CSI did not create it", e.name(), c.RadosNamespace)
 		}
@@ -146,12 +153,8 @@ func (c *CephFS) checkUnused(ctx context.Context, entry Entry, request string) (
 	return describeLoss(data, "created as "+request, sites), err
 }
 
-// removeExport removes the export of an NFS volume, whose pseudo path ends with the volume's handle.
-func (c *CephFS) removeExport(ctx context.Context, object string) error {
-	server, err := c.journalValue(ctx, object, "csi.nfs.cluster")
-	if err != nil {
-		return err
-	}
+// removeExport removes the export of an NFS volume from its server. The pseudo path ends with the UUID of the journal object.
+func (c *CephFS) removeExport(ctx context.Context, server, object string) error {
 	if server == "" {
 		return nil // not an NFS volume
 	}

@@ -7,12 +7,15 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
+	"github.com/castellan-storage/castellan/internal/progress"
 	"github.com/castellan-storage/castellan/internal/storage/usage"
 )
 
@@ -110,6 +113,7 @@ type CephFS struct {
 	cluster     *cephv1.CephCluster
 	ceph        ceph.Commander
 	search      usage.Search
+	omaps       journal.Omaps
 	filesystems []fs.FS
 }
 
@@ -125,6 +129,7 @@ func OpenCephFS(ctx context.Context, p *plugin.Plugin, target plugin.Target, sco
 	}
 
 	c := &CephFS{Scope: scope, Close: operator.Close, p: p, cluster: cluster, ceph: operator.Ceph(cluster.Namespace)}
+	c.omaps = operator.Omaps(cluster.Namespace)
 	c.search = newSearch(p, operator, cluster, scope.Consumers)
 	all, err := fs.New(c.ceph).List(ctx)
 	if err != nil {
@@ -198,7 +203,9 @@ func (c *CephFS) Subvolumes(ctx context.Context, onlyStale bool) (Entries, error
 	searchedAll := c.search.CheckComplete(ctx) == nil
 
 	list := Entries{}
-	for _, entry := range all {
+	shown := c.p.ShowProgress(ctx, "Read %d of %d subvolumes")
+	for i, entry := range all {
+		progress.Report(shown, progress.Count{Done: i, Total: len(all)})
 		entry.UsedBy = entry.usedBy(refs)
 		switch {
 		case entry.UsedBy != "":
@@ -235,7 +242,9 @@ func (c *CephFS) Snapshots(ctx context.Context, onlyOrphaned bool) (Entries, err
 	}
 
 	list := Entries{}
-	for _, e := range all {
+	shown := c.p.ShowProgress(ctx, "Listed the snapshots of %d of %d subvolumes")
+	for i, e := range all {
+		progress.Report(shown, progress.Count{Done: i, Total: len(all)})
 		names, err := e.group().Snapshots(ctx, c.ceph, e.Subvolume)
 		// A subvolume that is still being cloned, or was deleted meanwhile, has no snapshots to list.
 		if err != nil && !ceph.Again(err) && !ceph.NotFound(err) {
@@ -281,39 +290,23 @@ func (c *CephFS) readSnapshotReferences(ctx context.Context) (*usage.References,
 		return nil, err
 	}
 
-	for i := range c.filesystems {
-		// journalValue reads the first filesystem, so use a copy of c that has only this one.
-		one := *c
-		one.filesystems = c.filesystems[i : i+1]
-		for _, uuid := range refs.ReadOnly {
-			backing, err := one.journalValue(ctx, volumeJournal.prefix+uuid, "csi.volume.backingsnapshotid")
-			if err != nil {
-				return nil, err
-			}
-			refs.AddBackingSnapshot(uuid, backing)
+	var mu sync.Mutex
+	for _, filesystem := range c.filesystems {
+		err := progress.Each(ctx, ceph.ParallelReads, refs.ReadOnly, func(ctx context.Context, uuid *string) error {
+			entry, err := c.readJournal(ctx, filesystem, volumeJournal.prefix+*uuid)
+			mu.Lock()
+			defer mu.Unlock()
+			refs.AddBackingSnapshot(*uuid, string(entry["csi.volume.backingsnapshotid"]))
+			return err
+		})
+		if err != nil {
+			return nil, err
 		}
 	}
 	return refs, nil
 }
 
-// runOnJournal runs rados on CSI's journal in the first filesystem of c. It returns "" if the object or key does not exist.
-func (c *CephFS) runOnJournal(ctx context.Context, args ...string) (string, error) {
-	rados := []string{"rados", "--pool", c.filesystems[0].MetadataPool, "--namespace", c.RadosNamespace}
-	out, err := c.p.ToolOutput(ctx, c.cluster.Namespace, append(rados, args...)...)
-	if plugin.ToolNotFound(err) {
-		return "", nil
-	}
-	return string(out), err
-}
-
-// journalValue returns the value of an omap key in the journal, or "" if there is none.
-func (c *CephFS) journalValue(ctx context.Context, object, key string) (string, error) {
-	keys, err := c.runOnJournal(ctx, "listomapkeys", object)
-	if err != nil {
-		return "", err
-	}
-	if !slices.Contains(strings.Fields(keys), key) {
-		return "", nil
-	}
-	return c.runOnJournal(ctx, "getomapval", object, key, "-")
+// readJournal returns the keys of an object in CSI's journal of a filesystem, and none if the object does not exist.
+func (c *CephFS) readJournal(ctx context.Context, filesystem fs.FS, object string) (map[string][]byte, error) {
+	return c.omaps.Omap(ctx, ceph.Object{Pool: filesystem.MetadataPool, Namespace: c.RadosNamespace, Name: object})
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"path"
 	"slices"
@@ -13,10 +14,24 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
+
+// rbd runs the rbd tool for the cluster in a namespace, and decodes its JSON output into a T.
+func rbd[T any](ctx context.Context, p *plugin.Plugin, namespace string, args ...string) (v T, _ error) {
+	out, err := p.ToolOutput(ctx, namespace, append(append([]string{"rbd"}, args...), "--format=json")...)
+	if err != nil {
+		return v, err
+	}
+	err = json.Unmarshal(ceph.StandardJSON(out), &v)
+	return v, err
+}
+
+// imageStatus is the output of rbd status.
+type imageStatus struct{ Watchers []struct{ Address string } }
 
 // imageOf returns the RBD image of a PVC, and the namespace of its CephCluster.
 func imageOf(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (image Image, clusterNamespace string, _ error) {

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -23,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/progress"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 	"github.com/castellan-storage/castellan/internal/storage/usage"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
@@ -52,15 +54,19 @@ const unknownNote = "%d volume(s) may belong to other Kubernetes clusters: name 
 // Row is a volume, or the sum of a namespace's. Sizes are in bytes, and Used is nil if it is not known.
 // Namespace and PVC of an orphan are those that Ceph has recorded.
 type Row struct {
-	Namespace string       `json:"namespace,omitempty"`
-	PVC       string       `json:"pvc,omitempty"`
-	Volume    string       `json:"persistentVolume,omitempty"`
-	Count     int          `json:"volumes,omitempty"`
-	State     string       `json:"state,omitempty"`
-	ExpiresAt *time.Time   `json:"expiresAt,omitempty"`
-	Size      uint64       `json:"size"`
-	Used      *uint64      `json:"used,omitempty"`
-	Load      *images.Load `json:"load,omitempty"`
+	Namespace string     `json:"namespace,omitempty"`
+	PVC       string     `json:"pvc,omitempty"`
+	Volume    string     `json:"persistentVolume,omitempty"`
+	Count     int        `json:"volumes,omitempty"`
+	State     string     `json:"state,omitempty"`
+	ExpiresAt *time.Time `json:"expiresAt,omitempty"`
+	Size      uint64     `json:"size"`
+	Used      *uint64    `json:"used,omitempty"`
+	// UsedAtLeast is set in a sum whose Used is not known. It adds up the volumes whose use is.
+	UsedAtLeast uint64 `json:"usedAtLeast,omitempty"`
+	// SizeUnknown means that Size leaves out a volume that could not be read.
+	SizeUnknown bool         `json:"sizeUnknown,omitempty"`
+	Load        *images.Load `json:"load,omitempty"`
 	// Created and Written are as in provisioned.Volume. They are read only for a volume that no PVC uses.
 	Created time.Time `json:"created,omitzero"`
 	Written time.Time `json:"written,omitzero"`
@@ -84,14 +90,8 @@ type Query struct {
 	Top bool
 }
 
-const (
-	// cephTimeout limits a read of Ceph, so that deleted volumes can be listed and undeleted while Ceph is down.
-	cephTimeout = 20 * time.Second
-	// subvolumeTimeout limits the queries for the use of subvolumes, which Ceph answers only one by one.
-	subvolumeTimeout = 3 * time.Second
-	// loadTimeout is how long Top waits for the first counts.
-	loadTimeout = 30 * time.Second
-)
+// loadTimeout is how long Top waits for the first counts.
+const loadTimeout = 30 * time.Second
 
 // cephVolume is an RBD image or a CephFS subvolume.
 type cephVolume struct {
@@ -104,10 +104,13 @@ type cephVolume struct {
 // lister holds the state of one call of List.
 type lister struct {
 	Query
-	p       *plugin.Plugin
-	cluster *cephv1.CephCluster
-	ceph    ceph.Commander
-	search  usage.Search
+	p        *plugin.Plugin
+	cluster  *cephv1.CephCluster
+	resolver consumers.Resolver
+	// operator, ceph and search are set if the operator could be reached.
+	operator *remote.Client
+	ceph     ceph.Commander
+	search   usage.Search
 	// inCeph holds the images and subvolumes, by Row.StoredAs. readCeph fills it and metadataPools.
 	inCeph map[string]cephVolume
 	// metadataPools is by filesystem.
@@ -117,7 +120,7 @@ type lister struct {
 }
 
 // List returns the volumes of a cluster, and its images and subvolumes without one. If Ceph cannot be read, it
-// returns what Kubernetes knows, with a note.
+// returns what Kubernetes knows, with a note. It lists only names at first, and reads the details of the selected rows.
 func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 	cluster, err := p.Cluster(ctx, plugin.Target{Namespace: q.Namespace, Name: q.Name})
 	if err != nil {
@@ -129,8 +132,12 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 		q.Namespace = ""
 	}
 
+	resolver, err := p.Consumers(ctx, cluster.Namespace)
+	if err != nil {
+		return Listing{}, err
+	}
 	l := &lister{
-		Query: q, p: p, cluster: cluster,
+		Query: q, p: p, cluster: cluster, resolver: resolver,
 		inCeph: map[string]cephVolume{}, metadataPools: map[string]string{}, maybeSnapshotBacked: map[string]consumers.Location{},
 	}
 	listing := Listing{query: q, now: p.Now()}
@@ -138,6 +145,7 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 	operator, cephErr := p.Connect(ctx, cluster.Namespace)
 	if cephErr == nil {
 		defer operator.Close()
+		l.operator = operator
 		l.search = newSearch(p, operator, cluster, q.Consumers)
 		l.ceph = l.search.Ceph
 	}
@@ -154,38 +162,41 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 	}
 
 	if cephErr == nil {
-		cephErr = l.readCeph(ctx, operator)
+		cephErr = l.readCeph(ctx)
 	}
-	if cephErr != nil {
-		listing.Notes = append(listing.Notes, "use and orphans may be missing: "+cephErr.Error())
-	}
+	listing.noteFailure("use and orphans may be missing", cephErr)
 
 	// Kubernetes is read last, so that a new volume does not look orphaned.
 	rows, err := l.readRows(ctx)
 	if err != nil {
 		return listing, err
 	}
+
+	ctx = p.ShowProgress(ctx, "Read %d of %d volumes")
 	if q.Top {
 		rows = withLoads(rows, loads)
-	}
-
-	if cephErr == nil {
-		if err := l.addRecords(ctx, rows); err != nil {
-			listing.Notes = append(listing.Notes, "the former PVCs of orphans, and the times, may be missing: "+err.Error())
-		}
+	} else if cephErr == nil {
+		listing.noteFailure("the former PVCs of orphans, and the times, may be missing", l.addRecords(ctx, rows))
 	}
 
 	rows = slices.DeleteFunc(rows, func(r Row) bool { return !q.selects(r) })
-	err = l.nameBackingSnapshots(ctx, operator, rows)
-	if err != nil {
-		listing.Notes = append(listing.Notes, "a volume that is served from a snapshot may be shown as a subvolume: "+err.Error())
-	}
+	listing.noteFailure("the images could not be read", l.addImageUse(ctx, rows))
+	listing.noteFailure("a volume that is served from a snapshot may be shown as a subvolume", l.nameBackingSnapshots(ctx, rows))
+	listing.noteFailure("not all subvolumes could be read", l.addSubvolumeUse(ctx, rows))
 	if advice := plugin.ReclaimAdvice(cluster); advice != "" && !q.Top {
 		listing.Notes = append(listing.Notes, "Ceph is low on space, and "+advice)
 	}
 
-	listing.setRows(l.addSubvolumeUse(ctx, rows))
-	return listing, nil
+	listing.setRows(slices.DeleteFunc(rows, func(row Row) bool { return row.State == snapshotRetained }))
+	return listing, ctx.Err()
+}
+
+// noteFailure adds a note about what a failed read means for the listing. err may be nil.
+func (l *Listing) noteFailure(consequence string, err error) {
+	if err != nil {
+		l.Notes = append(l.Notes, consequence+": "+err.Error())
+		l.readFailed = true
+	}
 }
 
 // awaitLoads returns the I/O rates of the busy images, by Row.StoredAs. Ceph needs a while to collect the first rates, so it
@@ -216,21 +227,22 @@ func withLoads(rows []Row, loads map[string]images.Load) (busy []Row) {
 func subvolumePath(g fs.Group, name string) string { return g.FS + ":" + path.Join(g.Name, name) }
 
 // readCeph lists the images and, except for Top, the subvolumes. It keeps what it could read even if it returns an error.
-func (l *lister) readCeph(ctx context.Context, operator *remote.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
-	defer cancel()
+func (l *lister) readCeph(ctx context.Context) error {
+	// Both listings run at once, so that a Ceph that is down costs one timeout.
+	var reading errgroup.Group
+	if !l.Top {
+		reading.Go(func() error { return l.readSubvolumes(ctx) })
+	}
+	all, imageErr := l.operator.Images(ctx, l.cluster.Namespace)
+	subvolumeErr := reading.Wait()
 
-	all, imageErr := operator.Images(ctx, l.cluster.Namespace)
 	for i, image := range all {
-		l.inCeph[path.Join(image.Pool, image.Namespace, image.Name)] = cephVolume{name: image.Name, image: &all[i]}
+		l.inCeph[imagePath(image)] = cephVolume{name: image.Name, image: &all[i]}
 	}
-
-	if l.Top {
-		return imageErr
-	}
-	subvolumeErr := l.readSubvolumes(ctx) // even if the images could not be read
 	return cmp.Or(imageErr, subvolumeErr)
 }
+
+func imagePath(image images.Usage) string { return path.Join(image.Pool, image.Namespace, image.Name) }
 
 func (l *lister) readSubvolumes(ctx context.Context) error {
 	filesystems, err := fs.New(l.ceph).List(ctx)
@@ -260,19 +272,10 @@ func (l *lister) readSubvolumes(ctx context.Context) error {
 
 // readRows returns the PersistentVolumes, and the images and subvolumes that have none.
 func (l *lister) readRows(ctx context.Context) (rows []Row, _ error) {
-	operatorNamespace, err := l.p.OperatorNamespaceOf(ctx, l.cluster.Namespace)
-	if err != nil {
-		return nil, err
-	}
-
 	withoutPV := maps.Clone(l.inCeph)
-	resolver := consumers.Resolver{Live: l.p.Client, Namespace: l.cluster.Namespace, OperatorNamespace: operatorNamespace}
-	err = resolver.EachVolume(ctx, func(pv *corev1.PersistentVolume, at consumers.Location) {
+	err := l.resolver.EachVolume(ctx, func(pv *corev1.PersistentVolume, at consumers.Location) {
 		r := rowOf(pv, at)
 		delete(withoutPV, r.StoredAs)
-		if image := l.inCeph[r.StoredAs].image; image != nil {
-			r.Used = image.Used
-		}
 		if l.mayBeSnapshotBacked(pv, at) {
 			l.maybeSnapshotBacked[pv.Name] = at
 		}
@@ -308,40 +311,54 @@ func (r Row) isUnclaimed() bool {
 // addRecords adds what Ceph has recorded about the volumes that no PVC uses: when they were created and written, and the
 // former PVC of an orphan. A user needs that to choose which one to undelete.
 func (l *lister) addRecords(ctx context.Context, rows []Row) error {
+	query := provisioned.Query{Claim: types.NamespacedName{Namespace: l.Namespace}, NoContent: true}
 	unclaimed := map[string]*Row{}
-	var uuidsToSkip []string
 	for i := range rows {
-		if row := &rows[i]; row.isUnclaimed() {
+		row := &rows[i]
+		selected := l.selects(*row)
+
+		// Only the record tells the namespace of an orphan, so the query's Claim selects those.
+		if row.isUnclaimed() && (selected || row.Volume == "") {
 			unclaimed[row.StoredAs] = row
-		} else {
-			uuidsToSkip = append(uuidsToSkip, provisioned.UUIDOf(row.StoredAs))
+		}
+		if row.isUnclaimed() && selected {
+			query.UUIDs = append(query.UUIDs, provisioned.UUIDOf(row.StoredAs))
 		}
 	}
-	if len(unclaimed) == 0 || l.Top {
+	if len(unclaimed) == 0 {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
-	defer cancel()
-	records, err := readRecords(ctx, l.p, l.cluster.Namespace, uuidsToSkip)
-	if err != nil {
-		return err
+	for storedAs := range l.inCeph {
+		if unclaimed[storedAs] == nil {
+			query.Except = append(query.Except, storedAs)
+		}
 	}
+	records, err := readRecords(ctx, l.operator, l.resolver, query)
 
-	for _, record := range records.Found {
+	for _, record := range records {
 		row := unclaimed[record.String()]
 		if row == nil {
 			continue
 		}
 		row.Created = record.Created
 		row.Written = record.Written
-		row.Used = cmp.Or(row.Used, &record.Used)
+		row.setSize(record.Size)
+		if !record.UseUnknown {
+			row.Used = &record.Used
+		}
 		if row.Volume == "" {
 			row.Namespace = record.Claim().Namespace
 			row.PVC = record.Claim().Name
 		}
 	}
-	return nil
+	return err
+}
+
+// setSize sets the size that Ceph reports, unless the row has that of its PersistentVolume.
+func (r *Row) setSize(size uint64) {
+	r.Size = cmp.Or(r.Size, size)
+	r.SizeUnknown = false
 }
 
 // readRowsWithoutPV returns the rows of the images and subvolumes that have no PersistentVolume of this Ceph cluster. It
@@ -354,15 +371,9 @@ func (l *lister) readRowsWithoutPV(ctx context.Context, withoutPV map[string]cep
 	searchedAll := l.search.CheckComplete(ctx) == nil // in doubt, call no volume orphaned
 
 	for storedAs, v := range withoutPV {
-		r := Row{StoredAs: storedAs, State: v.state(refs, searchedAll)}
-		if r.State == "" {
-			continue
+		if state := v.state(refs, searchedAll); state != "" {
+			rows = append(rows, Row{StoredAs: storedAs, State: state, SizeUnknown: true})
 		}
-		if v.image != nil {
-			r.Size = v.image.Size
-			r.Used = v.image.Used
-		}
-		rows = append(rows, r)
 	}
 	return rows, nil
 }
@@ -436,72 +447,71 @@ func (l *lister) mayBeSnapshotBacked(pv *corev1.PersistentVolume, at consumers.L
 	return filesystemRead && !exists && slices.Contains(pv.Spec.AccessModes, corev1.ReadOnlyMany)
 }
 
-// nameBackingSnapshots sets StoredAs to the snapshot, in each row of a volume that is served from one. Such a volume stores
-// nothing itself, so its use is 0.
-func (l *lister) nameBackingSnapshots(ctx context.Context, operator *remote.Client, rows []Row) error {
-	ctx, cancel := context.WithTimeout(ctx, subvolumeTimeout)
-	defer cancel()
-
-	var group errgroup.Group
-	group.SetLimit(8)
+// addImageUse adds the size and the use to the rows of images.
+func (l *lister) addImageUse(ctx context.Context, rows []Row) error {
+	var selected []images.Usage
+	var ofImages []*Row
 	for i := range rows {
-		row := &rows[i]
-		at, ok := l.maybeSnapshotBacked[row.Volume]
-		if !ok {
-			continue
+		if image := l.inCeph[rows[i].StoredAs].image; image != nil {
+			selected = append(selected, *image)
+			ofImages = append(ofImages, &rows[i])
 		}
-		group.Go(func() error {
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-
-			where := journal.Location{Pool: l.metadataPools[at.Filesystem], Namespace: at.JournalNamespace}
-			snapshot, err := operator.BackingSnapshot(ctx, remote.JournalCall{Namespace: l.cluster.Namespace, Journal: where, Subvolume: at.Subvolume})
-			if err != nil {
-				return err
-			}
-			if snapshot.Name == "" {
-				return nil
-			}
-			row.StoredAs = subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, snapshot.Subvolume) + "@" + snapshot.Name
-			row.Used = new(uint64(0))
-			return nil
-		})
 	}
-	return group.Wait()
+	if len(selected) == 0 {
+		return nil
+	}
+
+	measured, err := l.operator.Measure(ctx, l.cluster.Namespace, selected)
+	for i, image := range measured {
+		ofImages[i].setSize(image.Size)
+		ofImages[i].Used = cmp.Or(image.Used, ofImages[i].Used) // a record has only an estimate
+	}
+	return err
 }
 
-// addSubvolumeUse adds the used size to the rows of subvolumes. It drops deleted subvolumes that remain only for their snapshots.
-func (l *lister) addSubvolumeUse(ctx context.Context, rows []Row) []Row {
-	ctx, cancel := context.WithTimeout(ctx, subvolumeTimeout)
-	defer cancel()
-
-	var group errgroup.Group
-	group.SetLimit(8)
-	for i := range rows {
-		row := &rows[i]
-		stored, exists := l.inCeph[row.StoredAs]
-		isSubvolume := exists && stored.image == nil
-		if !isSubvolume || ctx.Err() != nil {
-			continue
+// nameBackingSnapshots sets StoredAs to the snapshot, in each row of a volume that is served from one. Such a volume stores
+// nothing itself, so its use is 0.
+func (l *lister) nameBackingSnapshots(ctx context.Context, rows []Row) error {
+	return progress.Each(ctx, ceph.ParallelReads, rows, func(ctx context.Context, row *Row) error {
+		at, ok := l.maybeSnapshotBacked[row.Volume]
+		if !ok {
+			return nil
 		}
 
-		group.Go(func() error {
-			info, err := stored.group.Subvolume(ctx, l.ceph, stored.name)
-			if err != nil {
-				return err
-			}
-			if info.State == snapshotRetained && row.Volume == "" {
-				row.State = snapshotRetained
-				return nil
-			}
-			row.Size = cmp.Or(row.Size, uint64(max(info.Quota, 0)))
-			row.Used = &info.Used
+		where := journal.Location{Pool: l.metadataPools[at.Filesystem], Namespace: at.JournalNamespace}
+		snapshot, err := journal.BackingSnapshot(ctx, l.operator.Omaps(l.cluster.Namespace), where, at.Subvolume)
+		if err != nil || snapshot.Name == "" {
+			return err
+		}
+		row.StoredAs = subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, snapshot.Subvolume) + "@" + snapshot.Name
+		row.Used = new(uint64(0))
+		return nil
+	})
+}
+
+// addSubvolumeUse adds the used size to the rows of subvolumes that lack it. A deleted subvolume that remains only for its
+// snapshots gets the state snapshotRetained.
+func (l *lister) addSubvolumeUse(ctx context.Context, rows []Row) error {
+	return progress.Each(ctx, fs.ParallelCommands, rows, func(ctx context.Context, row *Row) error {
+		stored, exists := l.inCeph[row.StoredAs]
+		isSubvolume := exists && stored.image == nil
+		if !isSubvolume || row.Used != nil {
 			return nil
-		})
-	}
-	_ = group.Wait() // a failure leaves the use unknown
-	return slices.DeleteFunc(rows, func(row Row) bool { return row.State == snapshotRetained })
+		}
+
+		info, err := stored.group.Subvolume(ctx, l.ceph, stored.name)
+		switch {
+		case ceph.Unreachable(err):
+			return err
+		case err != nil:
+			return nil // the use of this one stays unknown, as for an unfinished clone
+		case info.State == snapshotRetained && row.Volume == "":
+			row.State = snapshotRetained
+		}
+		row.setSize(uint64(max(info.Quota, 0)))
+		row.Used = &info.Used
+		return nil
+	})
 }
 
 // setRows sums and sorts the rows, and explains what they lack.
@@ -513,10 +523,10 @@ func (l *Listing) setRows(rows []Row) {
 		}
 	}
 
-	// If there is a note already, such as about a failed read, these guesses would only distract.
-	if len(l.Notes) == 0 {
+	// After a failed read, which has a note of its own, these guesses would only distract.
+	if !l.readFailed {
 		noteCount(func(r Row) bool { return r.Used == nil }, "the use of %d volume(s) is unknown: an image lacks the feature object-map "+
-			"(see rbd du), there are too many subvolumes (choose a namespace with -n), the volume is static, or Ceph has no such volume")
+			"(see rbd du), the volume is static or still being cloned, or Ceph has no such volume")
 	}
 	noteCount(func(r Row) bool { return r.State == Unknown }, unknownNote)
 
@@ -538,16 +548,24 @@ func (r Row) operations() float64 {
 	return r.Load.Reads + r.Load.Writes
 }
 
+// sumByNamespace adds up the rows. The use of a namespace is known only if that of all its volumes is.
 func sumByNamespace(rows []Row) []Row {
 	sums := map[string]Row{}
 	for _, r := range rows {
 		sum := sums[r.Namespace]
+		known := ptr.Deref(sum.Used, sum.UsedAtLeast) + ptr.Deref(r.Used, 0)
+		wholeSoFar := sum.Count == 0 || sum.Used != nil
+		if wholeSoFar && r.Used != nil {
+			sum.Used = &known
+		} else {
+			sum.Used = nil
+			sum.UsedAtLeast = known
+		}
+
 		sum.Namespace = r.Namespace
 		sum.Count++
 		sum.Size += r.Size
-		if r.Used != nil {
-			sum.Used = new(ptr.Deref(sum.Used, 0) + *r.Used)
-		}
+		sum.SizeUnknown = sum.SizeUnknown || r.SizeUnknown
 		if r.Load != nil {
 			sum.Load = addLoads(ptr.Deref(sum.Load, images.Load{}), *r.Load)
 		}

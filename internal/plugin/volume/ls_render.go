@@ -25,6 +25,8 @@ type Listing struct {
 	Notes []string `json:"notes,omitempty"`
 	query Query
 	now   time.Time
+	// readFailed means that one of the Notes is about a failed read.
+	readFailed bool
 }
 
 // Render writes a table, and then the notes.
@@ -81,7 +83,7 @@ func (l Listing) writeTable(page display.Page) {
 func (l Listing) columns() []column {
 	namespace := column{name: "NAMESPACE", cell: func(r Row) string { return plugin.Dash(r.Namespace) }}
 	sizes := []column{
-		{name: "SIZE", wide: l.query.Top, cell: func(r Row) string { return plugin.Size(r.Size) }},
+		{name: "SIZE", wide: l.query.Top, cell: Row.sizeText},
 		{name: "USED", wide: l.query.Top, cell: Row.usedText},
 	}
 
@@ -135,9 +137,24 @@ func (l Listing) stateText(r Row) string {
 	return r.State + ", expires in " + duration.ShortHumanDuration(r.ExpiresAt.Sub(l.now))
 }
 
+// partText formats a size of which only a part, which may be 0, is known.
+func partText(known uint64) string {
+	if known == 0 {
+		return "?"
+	}
+	return kit.Bytes(float64(known)) + " + ?"
+}
+
+func (r Row) sizeText() string {
+	if r.SizeUnknown {
+		return partText(r.Size)
+	}
+	return plugin.Size(r.Size)
+}
+
 func (r Row) usedText() string {
 	if r.Used == nil {
-		return "?"
+		return partText(r.UsedAtLeast)
 	}
 	return kit.Bytes(float64(*r.Used))
 }

@@ -126,8 +126,15 @@ func purgeCommand(storedAs string) string {
 // checkUnused fails unless nothing uses the data of a PersistentVolume, which need not exist yet. It returns what goes if the
 // data is removed. others are further Kubernetes clusters that use the storage, and claim is the former PVC.
 func checkUnused(ctx context.Context, p *plugin.Plugin, others []*plugin.Plugin, claim client.ObjectKey, pv *corev1.PersistentVolume) (loss string, _ error) {
-	err := searchEach(ctx, p, others, pv, func(search usage.Search, data usage.Data) error {
-		sites, err := search.CheckUnused(ctx, data)
+	s := newSearcher(ctx, p, others)
+	defer s.close()
+	return s.checkUnused(claim, pv)
+}
+
+// checkUnused is the function of that name.
+func (s *searcher) checkUnused(claim client.ObjectKey, pv *corev1.PersistentVolume) (loss string, _ error) {
+	err := s.searchEach(pv, func(search usage.Search, data usage.Data) error {
+		sites, err := search.CheckUnused(s.ctx, data)
 		loss = describeLoss(data, "the data of the former PVC "+attach.DescribeClaim(claim), sites)
 		return err
 	})

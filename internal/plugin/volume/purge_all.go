@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/progress"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
@@ -47,7 +48,7 @@ func PurgeAll(ctx context.Context, p *plugin.Plugin, confirm string, consumers .
 		goesWithPVC := isHeld && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete
 		if goesWithPVC || volumes.Temporary(pv) {
 			deleted = append(deleted, pv)
-		} else {
+		} else if metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) {
 			others = append(others, pv)
 		}
 	}); err != nil {
@@ -66,7 +67,7 @@ func PurgeAll(ctx context.Context, p *plugin.Plugin, confirm string, consumers .
 	if err != nil {
 		return none, err
 	}
-	if err := unprotect(ctx, p.Client, all.kept, others, protected); err != nil {
+	if err := unprotect(p.ShowProgress(ctx, "Ended the protection of %d of %d objects"), p.Client, all.kept, others, protected); err != nil {
 		return none, fmt.Errorf("%w; run the command again", err)
 	}
 
@@ -98,8 +99,12 @@ func (a *purgeAll) keep(pv *corev1.PersistentVolume, why error) {
 
 // listUnused prints what happens to each volume, and returns those that go.
 func (a *purgeAll) listUnused(ctx context.Context, deleted []*corev1.PersistentVolume) (unused []*corev1.PersistentVolume) {
+	search := newSearcher(ctx, a.p, a.consumers)
+	search.forPreview = true // remove checks again
+	defer search.close()
+
 	for _, pv := range deleted {
-		loss, err := checkUnused(ctx, a.p, a.consumers, unclaimed{pv: pv}.claim(), pv)
+		loss, err := search.checkUnused(unclaimed{pv: pv}.claim(), pv)
 		if err != nil {
 			a.keep(pv, err)
 			continue
@@ -112,8 +117,13 @@ func (a *purgeAll) listUnused(ctx context.Context, deleted []*corev1.PersistentV
 
 // remove hands the volumes to the CSI driver. It checks each again, because the list and the prompt may have taken long.
 func (a *purgeAll) remove(ctx context.Context, unused []*corev1.PersistentVolume) (removed int, _ error) {
-	for _, pv := range unused {
-		if _, err := checkUnused(ctx, a.p, a.consumers, unclaimed{pv: pv}.claim(), pv); err != nil {
+	search := newSearcher(ctx, a.p, a.consumers)
+	defer search.close()
+
+	shown := a.p.ShowProgress(ctx, "Handed %d of %d volumes to the CSI driver")
+	for i, pv := range unused {
+		progress.Report(shown, progress.Count{Done: i, Total: len(unused)})
+		if _, err := search.checkUnused(unclaimed{pv: pv}.claim(), pv); err != nil {
 			a.keep(pv, err)
 			continue
 		}
@@ -158,20 +168,15 @@ func unprotect(ctx context.Context, c client.Client, kept, others []*corev1.Pers
 		}
 	}
 
-	for _, pv := range others {
-		if !metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) {
-			continue
-		}
-		if err := patchVolume(ctx, c, pv, volumes.Disown); err != nil {
-			return err
-		}
+	err := progress.Each(ctx, cli.Parallel, others, func(ctx context.Context, pv **corev1.PersistentVolume) error {
+		return patchVolume(ctx, c, *pv, volumes.Disown)
+	})
+	if err != nil {
+		return err
 	}
 
-	for _, pvc := range pvcs {
-		err := cli.Patch(ctx, c, pvc, func(pvc *corev1.PersistentVolumeClaim) { controllerutil.RemoveFinalizer(pvc, names.UndeleteFinalizer) })
-		if client.IgnoreNotFound(err) != nil {
-			return plugin.Explain(err, "changing "+kit.Name(pvc))
-		}
-	}
-	return nil
+	return progress.Each(ctx, cli.Parallel, pvcs, func(ctx context.Context, pvc **corev1.PersistentVolumeClaim) error {
+		err := cli.Patch(ctx, c, *pvc, func(pvc *corev1.PersistentVolumeClaim) { controllerutil.RemoveFinalizer(pvc, names.UndeleteFinalizer) })
+		return plugin.Explain(client.IgnoreNotFound(err), "changing "+kit.Name(*pvc))
+	})
 }

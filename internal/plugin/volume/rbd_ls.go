@@ -4,31 +4,17 @@ package volume
 
 import (
 	"context"
-	"encoding/json"
 	"io"
-	"path"
+	"slices"
+	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/storage/blocknames"
 )
-
-// rbd runs the rbd tool for the cluster in a namespace, and decodes its JSON output into a T.
-func rbd[T any](ctx context.Context, p *plugin.Plugin, namespace string, args ...string) (v T, _ error) {
-	out, err := p.ToolOutput(ctx, namespace, append(append([]string{"rbd"}, args...), "--format=json")...)
-	if err != nil {
-		return v, err
-	}
-	err = json.Unmarshal(ceph.StandardJSON(out), &v)
-	return v, err
-}
-
-// imageStatus is the output of rbd status.
-type imageStatus struct{ Watchers []struct{ Address string } }
 
 // Image is an RBD image. Namespace is its RADOS namespace, "" for the default one.
 type Image struct {
@@ -64,31 +50,24 @@ func ListImages(ctx context.Context, p *plugin.Plugin, target plugin.Target) (Im
 		return nil, plugin.Explain(err, "listing CephBlockPools")
 	}
 
-	images := Images{}
+	var poolNames []string
 	for i := range pools.Items {
-		pool := blocknames.Pool(&pools.Items[i])
-		if pools.Items[i].Spec.IsErasureCoded() {
-			continue // it holds only the data of other pools' images
-		}
+		poolNames = append(poolNames, blocknames.Pool(&pools.Items[i]))
+	}
 
-		namespaces, err := rbd[[]struct{ Name string }](ctx, p, cluster.Namespace, "namespace", "ls", "--pool", pool)
-		if plugin.ToolNotFound(err) {
-			continue // the pool does not exist in Ceph
-		}
-		if err != nil {
-			return nil, err
-		}
+	operator, err := p.Connect(ctx, cluster.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	defer operator.Close()
+	all, err := operator.Images(ctx, cluster.Namespace, poolNames...)
 
-		// The empty name stands for the pool's default RADOS namespace.
-		for _, n := range append([]struct{ Name string }{{}}, namespaces...) {
-			names, err := rbd[[]string](ctx, p, cluster.Namespace, "ls", path.Join(pool, n.Name))
-			if err != nil {
-				return nil, err
-			}
-			for _, name := range names {
-				images = append(images, Image{pool, name, n.Name})
-			}
+	images := Images{}
+	for _, image := range all {
+		if slices.Contains(poolNames, image.Pool) {
+			images = append(images, Image{image.Pool, image.Name, image.Namespace})
 		}
 	}
-	return images, nil
+	slices.SortStableFunc(images, func(a, b Image) int { return strings.Compare(a.Pool, b.Pool) })
+	return images, err
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -33,23 +35,87 @@ func newSearch(p *plugin.Plugin, operator *remote.Client, cluster *cephv1.CephCl
 
 // searchEach calls check with the data of a PersistentVolume, and the search for its users, in each cluster that it leads to.
 func searchEach(ctx context.Context, p *plugin.Plugin, others []*plugin.Plugin, pv *corev1.PersistentVolume, check func(usage.Search, usage.Data) error) error {
-	found, err := usage.Locate(ctx, p.Client, pv, p.Consumers)
+	s := newSearcher(ctx, p, others)
+	defer s.close()
+	return s.searchEach(pv, check)
+}
+
+// searcher searches for the users of any number of volumes, over one connection to each cluster.
+type searcher struct {
+	ctx     context.Context
+	p       *plugin.Plugin
+	others  []*plugin.Plugin
+	locator func() (*usage.Locator, error)
+	// connections has the result of the one attempt to connect, by the namespace of the cluster.
+	connections map[string]connection
+
+	// refs is the latest list of what Kubernetes refers to, or nil. It is read again once it has expired, unless forPreview is set.
+	refs       *usage.References
+	expires    time.Time
+	forPreview bool
+}
+
+type connection struct {
+	operator *remote.Client
+	err      error
+}
+
+// newSearcher returns a searcher, which the caller closes. others are further Kubernetes clusters that use the storage.
+func newSearcher(ctx context.Context, p *plugin.Plugin, others []*plugin.Plugin) *searcher {
+	locator := sync.OnceValues(func() (*usage.Locator, error) { return usage.ReadLocator(ctx, p.Client, p.Consumers) })
+	return &searcher{ctx: ctx, p: p, others: others, locator: locator, connections: map[string]connection{}}
+}
+
+func (s *searcher) close() {
+	for _, c := range s.connections {
+		if c.err == nil {
+			c.operator.Close()
+		}
+	}
+}
+
+// searchEach is the function of that name.
+func (s *searcher) searchEach(pv *corev1.PersistentVolume, check func(usage.Search, usage.Data) error) error {
+	locator, err := s.locator()
+	if err != nil {
+		return err
+	}
+	found, err := locator.Locate(pv)
 	if err != nil {
 		return err
 	}
 
 	for _, data := range found {
-		operator, err := p.Connect(ctx, data.Cluster.Namespace)
-		if err != nil {
-			return fmt.Errorf("only the operator can ask Ceph whether %s is used: %w", data, err)
+		c, tried := s.connections[data.Cluster.Namespace]
+		if !tried {
+			c.operator, c.err = s.p.Connect(s.ctx, data.Cluster.Namespace)
+			s.connections[data.Cluster.Namespace] = c
 		}
-		err = check(newSearch(p, operator, data.Cluster, others), data.Data)
-		operator.Close()
-		if err != nil {
+		if c.err != nil {
+			return fmt.Errorf("only the operator can ask Ceph whether %s is used: %w", data, c.err)
+		}
+
+		search := newSearch(s.p, c.operator, data.Cluster, s.others)
+		search.References = s.shared(search.References)
+		if err := check(search, data.Data); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// shared lets several volumes share a result of read. A list of all volumes is as old as the time it took when it arrives, and it
+// is used for that long again. So a check stays about as fresh as with a list of its own, and listing takes at most half the time.
+func (s *searcher) shared(read func(context.Context) (*usage.References, error)) func(context.Context) (*usage.References, error) {
+	return func(ctx context.Context) (_ *usage.References, err error) {
+		began := time.Now()
+		usable := s.forPreview || began.Before(s.expires)
+		if s.refs == nil || !usable {
+			s.refs, err = read(ctx)
+			s.expires = time.Now().Add(time.Since(began))
+		}
+		return s.refs, err
+	}
 }
 
 // describeLoss says what goes with the data. origin says whose the data was, and sites is the result of CheckUnused.

@@ -1,9 +1,11 @@
 package volume
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -12,8 +14,11 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/recovery/attach"
+	"github.com/castellan-storage/castellan/internal/storage/consumers"
 	"github.com/castellan-storage/castellan/internal/storage/usage"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
@@ -142,16 +147,20 @@ func (d Deletion) find(ctx context.Context, p *plugin.Plugin) (*unclaimed, error
 
 // findOrphans returns the orphans that d selects. withPV has the UUIDs of the volumes that have a PersistentVolume.
 func (d Deletion) findOrphans(ctx context.Context, p *plugin.Plugin, withPV []string) (found []unclaimed, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
-	defer cancel()
+	query := d.query()
+	query.Except = withPV
+	if query.Claim.Name == "" && slices.Contains(withPV, query.UUIDs[0]) {
+		return nil, nil // the one volume that d can mean is no orphan
+	}
 
 	clusters, err := d.clusters(ctx, p)
 	if err != nil {
 		return nil, err
 	}
 
+	ctx = p.ShowProgress(ctx, "Searched %d of %d volumes without a PersistentVolume")
 	for _, cluster := range clusters {
-		inputs, err := readRecords(ctx, p, cluster.Namespace, withPV)
+		inputs, err := readOrphans(ctx, p, cluster.Namespace, query)
 		if err != nil {
 			return nil, err
 		}
@@ -164,6 +173,18 @@ func (d Deletion) findOrphans(ctx context.Context, p *plugin.Plugin, withPV []st
 	return found, nil
 }
 
+// query returns the query for the orphans that d may select. It has exactly one UUID. Only a search for a PVC reads the records
+// of other volumes.
+func (d Deletion) query() provisioned.Query {
+	query := provisioned.Query{UUIDs: []string{provisioned.UUIDOf(cmp.Or(d.Volume, d.PVC.Name))}, NoSample: true}
+
+	isDriversName := strings.HasPrefix(d.PVC.Name, "csi-vol-") && usage.UUIDOf(d.PVC.Name) != ""
+	if d.Volume == "" && names.ValidKey(d.PVC) && !isDriversName {
+		query.Claim = d.PVC
+	}
+	return query
+}
+
 // clusters returns the selected CephClusters. -n cannot choose one, because it names the namespace of the PVC.
 func (d Deletion) clusters(ctx context.Context, p *plugin.Plugin) ([]cephv1.CephCluster, error) {
 	var list cephv1.CephClusterList
@@ -173,23 +194,36 @@ func (d Deletion) clusters(ctx context.Context, p *plugin.Plugin) ([]cephv1.Ceph
 	return slices.DeleteFunc(list.Items, func(c cephv1.CephCluster) bool { return d.Cluster != "" && c.Name != d.Cluster }), nil
 }
 
-// readRecords reads what Ceph has recorded about the volumes of the cluster in a namespace, except those with these UUIDs.
-func readRecords(ctx context.Context, p *plugin.Plugin, namespace string, except []string) (attach.Volumes, error) {
-	operatorNamespace, err := p.OperatorNamespaceOf(ctx, namespace)
+// readOrphans returns the inputs of package attach, with the volumes that a query selects in the cluster of a namespace. They are
+// empty if it selects none.
+func readOrphans(ctx context.Context, p *plugin.Plugin, namespace string, query provisioned.Query) (none attach.Volumes, _ error) {
+	resolver, err := p.Consumers(ctx, namespace)
 	if err != nil {
-		return attach.Volumes{}, err
+		return none, err
 	}
-	in, err := attach.Read(ctx, p.Client, namespace, operatorNamespace)
-	if err != nil {
-		return attach.Volumes{}, err
-	}
-
 	operator, err := p.Connect(ctx, namespace)
 	if err != nil {
-		return attach.Volumes{}, err
+		return none, err
 	}
 	defer operator.Close()
 
-	in.Volumes.Found, err = operator.Volumes(ctx, namespace, provisioned.Query{Except: except, IgnoreDeleted: true, JournalNamespaces: in.JournalNamespaces})
+	found, err := readRecords(ctx, operator, resolver, query)
+	if err != nil || len(found) == 0 {
+		return none, err
+	}
+
+	// Kubernetes is read last, so that a new volume does not look orphaned.
+	in, err := attach.Read(ctx, p.Client, namespace, resolver.OperatorNamespace)
+	in.Volumes.Found = found
 	return in.Volumes, err
+}
+
+// readRecords reads what Ceph has recorded about the volumes that a query selects in the resolver's cluster.
+func readRecords(ctx context.Context, operator *remote.Client, resolver consumers.Resolver, query provisioned.Query) (_ []provisioned.Volume, err error) {
+	query.IgnoreDeleted = true
+	query.JournalNamespaces, err = resolver.JournalNamespaces(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return operator.Volumes(ctx, resolver.Namespace, query)
 }

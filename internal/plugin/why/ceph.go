@@ -60,8 +60,8 @@ type cephState struct {
 	// pgs returns at least the PGs that are not clean, or laggy.
 	pgs   func() ([]pg.PG, error)
 	fsmap func() (fs.Map, error)
-	// images returns the sizes and the use of all RBD images.
-	images func() ([]images.Usage, error)
+	// image returns the size and the use of an RBD image. Both are zero if there is no such image.
+	image func(pool, name string) (images.Usage, error)
 }
 
 // ceph returns what the Ceph cluster of a namespace says about itself. It asks once per inquiry, through the operator.
@@ -181,11 +181,7 @@ func (s *cephState) read(ctx context.Context, commander ceph.Commander, operator
 
 	// Only some subjects need these, so they are read on first use.
 	s.fsmap = sync.OnceValues(func() (fs.Map, error) { return fs.New(commander).Dump(ctx) })
-	s.images = sync.OnceValues(func() ([]images.Usage, error) {
-		ctx, cancel := context.WithTimeout(ctx, remote.QuorumTimeout) // the reads hang while a PG serves no I/O
-		defer cancel()
-		return operator.Images(ctx, namespace)
-	})
+	s.image = imageReader(ctx, operator, namespace)
 	s.pgs = sync.OnceValues(func() ([]pg.PG, error) {
 		// The list of all PGs is large, but only it has those that are clean and yet serve no reads.
 		if laggy, _ := s.status.PGMap.Except(func(state string) bool { return !pg.HasState(state, "laggy") }); laggy != "" {
@@ -197,6 +193,30 @@ func (s *cephState) read(ctx context.Context, commander ceph.Commander, operator
 		return pg.New(commander).Unclean(ctx)
 	})
 	return nil
+}
+
+// imageReader returns cephState.image, which lists the images once, and reads only those that it is asked for. The reads hang
+// while a PG serves no I/O, so each call is limited, and after a failure no other image is read.
+func imageReader(ctx context.Context, operator *remote.Client, namespace string) func(pool, name string) (images.Usage, error) {
+	list := sync.OnceValues(func() ([]images.Usage, error) {
+		ctx, cancel := context.WithTimeout(ctx, remote.QuorumTimeout)
+		defer cancel()
+		return operator.Images(ctx, namespace)
+	})
+
+	var failure error
+	return func(pool, name string) (usage images.Usage, _ error) {
+		all, err := list()
+		i := slices.IndexFunc(all, func(image images.Usage) bool { return image.Pool == pool && image.Name == name })
+		if i < 0 || failure != nil {
+			return usage, cmp.Or(err, failure)
+		}
+
+		ctx, cancel := context.WithTimeout(ctx, remote.QuorumTimeout)
+		defer cancel()
+		usage, failure = operator.Estimate(ctx, namespace, all[i])
+		return usage, failure
+	}
 }
 
 // outdatedMap says how old the OSD map is, or returns nil if it is current. Add it to each finding that uses more of

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -440,18 +441,17 @@ const (
 func (q *inquiry) stuckPVCs(namespace string, explain bool) *Finding {
 	f := newFinding("PVCs")
 
-	// A PVC that does not mount looks fine itself, and is found through the pod that waits for it.
-	var starting corev1.PodList
-	err := q.Client.List(q.ctx, &starting, client.MatchingFields{"status.phase": string(corev1.PodPending)}, client.Limit(maxListed))
+	// A PVC that does not mount looks fine itself, and is found through the pod that waits for it. A pod that lacks a node or
+	// its image is not waiting for a volume.
+	starting := fields.AndSelectors(fields.OneTermEqualSelector("status.phase", string(corev1.PodPending)), fields.OneTermNotEqualSelector("spec.nodeName", ""))
 	awaited := map[client.ObjectKey]bool{}
-	for i := range starting.Items {
-		// A pod that lacks a node or its image is not waiting for a volume.
-		if p := &starting.Items[i]; q.stuckStarting(p) && p.Spec.NodeName != "" && diagnose.Inspect(p).Problem == "" {
+	err := kube.Each(q.ctx, q.Client, &corev1.PodList{}, func(p *corev1.Pod) {
+		if q.stuckStarting(p) && diagnose.Inspect(p).Problem == "" {
 			for _, name := range pvcsOf(p) {
 				awaited[client.ObjectKey{Namespace: p.Namespace, Name: name}] = true
 			}
 		}
-	}
+	}, client.MatchingFieldsSelector{Selector: starting})
 
 	var stuck []string
 	err = cmp.Or(err, kube.Each(q.ctx, q.Client, &corev1.PersistentVolumeClaimList{}, func(pvc *corev1.PersistentVolumeClaim) {

@@ -18,7 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
-	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -177,19 +176,19 @@ func (q *inquiry) imageUse(v volume, pv *corev1.PersistentVolume) *Finding {
 
 	pvc := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
 	subject := "size of PVC " + pvc.Namespace + "/" + pvc.Name
-	all, err := q.ceph(v.Cluster).images()
-	if err != nil {
-		return notChecked(subject, "the images cannot be read: "+err.Error())
-	}
-
 	name := cmp.Or(v.parameters["imageName"], pv.Spec.CSI.VolumeHandle) // a static volume has its image as its handle
-	i := slices.IndexFunc(all, func(image images.Usage) bool { return image.Pool == v.parameters["pool"] && image.Name == name })
-	if i < 0 || float64(ptr.Deref(all[i].Used, 0)) <= nearlyFull*float64(all[i].Size) {
+	image, err := q.ceph(v.Cluster).image(v.parameters["pool"], name)
+	switch {
+	case err != nil:
+		return notChecked(subject, "the images cannot be read: "+err.Error())
+	case image.Size > 0 && image.Used == nil:
+		return notChecked(subject, "the object map of its image cannot be read")
+	case float64(ptr.Deref(image.Used, 0)) <= nearlyFull*float64(image.Size):
 		return nil
 	}
 
-	used := int64(*all[i].Used)
-	size := int64(all[i].Size)
+	used := int64(*image.Used)
+	size := int64(image.Size)
 	remedy := growPVC("if df in its pod shows it full, delete files or let the volume grow, also in its manifest", pvc, used, size).
 		Then("otherwise deleted files still hold their space, so trim it").Guide("guides/reclaim-space.md")
 	return newFinding(subject).is(Warning, "is probably full: %s of %s are allocated", kit.Bytes(float64(used)), kit.Bytes(float64(size))).suggest(remedy)

@@ -65,8 +65,9 @@ type Row struct {
 	Claim string
 	// Stored says where the data is, and Detail what else the user should know. Either may be "".
 	Stored, Detail string
-	// Used, Created and Written are as in provisioned.Volume.
+	// Used, UseUnknown, Created and Written are as in provisioned.Volume.
 	Used             uint64
+	UseUnknown       bool
 	Created, Written time.Time
 }
 
@@ -104,7 +105,9 @@ func (p Plan) Table() []string {
 
 	for _, row := range p.Rows {
 		used := "-"
-		if row.Stored != "" {
+		if row.UseUnknown {
+			used = "?"
+		} else if row.Stored != "" {
 			used = kit.Bytes(float64(row.Used))
 		}
 		cells := []string{string(row.Action), cli.OneLine(row.Claim), used, FormatTime(row.Created), FormatTime(row.Written)}

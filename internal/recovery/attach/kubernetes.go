@@ -29,8 +29,6 @@ import (
 type Inputs struct {
 	Volumes Volumes
 	Buckets Buckets
-	// JournalNamespaces is for provisioned.Query.
-	JournalNamespaces []string
 }
 
 // Plan returns the plan for the volumes, followed by that for the buckets.
@@ -89,9 +87,6 @@ func Read(ctx context.Context, kubeClient client.Client, namespace, operatorName
 
 		place := provisioned.Place{Pool: location.Pool, RadosNamespace: location.RadosNamespace, Filesystem: location.Filesystem, Group: location.Group}
 		inputs.Volumes.Classes = append(inputs.Volumes.Classes, Class{StorageClass: class, Place: place})
-		if location.JournalNamespace != "" && !slices.Contains(inputs.JournalNamespaces, location.JournalNamespace) {
-			inputs.JournalNamespaces = append(inputs.JournalNamespaces, location.JournalNamespace)
-		}
 	}
 	return inputs, nil
 }

@@ -393,7 +393,7 @@ func (p *volumePlanner) planOtherPVCs() {
 func (p *volumePlanner) addRow(action Action, owner types.NamespacedName, volume provisioned.Volume, detail string) {
 	p.plan.Rows = append(p.plan.Rows, Row{
 		Action: action, Claim: DescribeClaim(owner), Stored: volume.String(),
-		Used: volume.Used, Created: volume.Created, Written: volume.Written,
+		Used: volume.Used, UseUnknown: volume.UseUnknown, Created: volume.Created, Written: volume.Written,
 		Detail: strings.TrimSuffix(kit.Bytes(float64(volume.Size))+", "+detail, ", "),
 	})
 }

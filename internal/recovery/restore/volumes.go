@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/attach"
 	"github.com/castellan-storage/castellan/internal/recovery/monrepair"
 	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
+	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
 // stepVolumes is the last step. The operator runs again, because the volumes can be read only with a mgr and the MDSs, and
@@ -56,8 +57,9 @@ func (r *run) attachVolumes(ctx context.Context) error {
 	}
 
 	// The user may need several runs, and should not have to repeat what they have skipped.
+	inCeph := found.names()
 	for _, name := range r.plan.Skip {
-		isData := found.names().Has(path.Base(name)) || slices.ContainsFunc(found.volumes, func(v provisioned.Volume) bool { return v.IsAt(name) })
+		isData := inCeph.Has(path.Base(name)) || slices.ContainsFunc(found.volumes, func(v provisioned.Volume) bool { return v.IsAt(name) })
 		if isData && !slices.Contains(r.record.Skipped, name) {
 			r.record.Skipped = append(r.record.Skipped, name)
 		}
@@ -91,41 +93,74 @@ func (f inCeph) names() sets.Set[string] {
 }
 
 // awaitCeph reads the volumes and buckets once Ceph serves them.
-func (r *run) awaitCeph(ctx context.Context) (found inCeph, _ error) {
-	haveVolumes := false
-
-	err := r.Await(ctx, func(ctx context.Context) (string, error) {
-		if err := r.checkClusterExists(ctx); err != nil {
-			return "", err
-		}
-
-		if !haveVolumes {
-			inputs, err := attach.Read(ctx, r.Client, r.Namespace, r.operator.Namespace)
-			if err != nil {
-				return "", err
-			}
-
-			query := provisioned.Query{Skip: r.skippedInAnyRun(), Except: inputs.Volumes.Settled(), JournalNamespaces: inputs.JournalNamespaces}
-			found.volumes, err = r.Volumes(ctx, r.Namespace, query)
-			if err != nil {
-				return r.awaitedForVolumes(ctx, err)
-			}
-			haveVolumes = true
-		}
-
-		var err error
-		found.buckets, err = r.readBuckets(ctx)
-		if err != nil {
-			return fmt.Sprintf("the buckets: %v", err), nil
-		}
-		return "", nil
-	})
+func (r *run) awaitCeph(ctx context.Context) (found inCeph, err error) {
+	found.volumes, err = r.awaitVolumes(ctx)
+	if err == nil {
+		found.buckets, err = r.awaitBuckets(ctx)
+	}
 
 	// Only the user can tell whether storage is lost for good, so no wait offers to give it up.
 	if err != nil {
 		return found, fmt.Errorf("%w; run the command again, or see %s#what-can-go-wrong", err, disksGuide)
 	}
 	return found, nil
+}
+
+// awaitVolumes reads the volumes that may lack their PVC. After a failed read, it goes on with those that it does not have yet.
+func (r *run) awaitVolumes(ctx context.Context) (found []provisioned.Volume, _ error) {
+	complete := false
+	err := r.Await(ctx, func(waiting context.Context) (string, error) {
+		if err := r.checkClusterExists(waiting); err != nil {
+			return "", err
+		}
+		query, err := r.volumesToRead(waiting, found)
+		if err != nil {
+			return "", err
+		}
+
+		// --timeout limits the wait for Ceph. It does not end a listing that makes progress, however many volumes there are.
+		more, err := r.Volumes(ctx, r.Namespace, query)
+		found = append(found, more...)
+		if err != nil {
+			return r.awaitedForVolumes(waiting, err)
+		}
+		complete = true
+		return "", nil
+	})
+	if !complete {
+		return nil, err
+	}
+	return found, nil
+}
+
+// volumesToRead returns the query for the volumes whose PVCs are not known, except those that have been read.
+func (r *run) volumesToRead(ctx context.Context, read []provisioned.Volume) (provisioned.Query, error) {
+	inputs, err := attach.Read(ctx, r.Client, r.Namespace, r.operator.Namespace)
+	if err != nil {
+		return provisioned.Query{}, err
+	}
+
+	query := provisioned.Query{Skip: r.skippedInAnyRun(), Except: inputs.Volumes.Settled()}
+	for _, volume := range read {
+		query.Except = append(query.Except, volume.String())
+	}
+	query.JournalNamespaces, err = consumers.Resolver{Live: r.Client, Namespace: r.Namespace, OperatorNamespace: r.operator.Namespace}.JournalNamespaces(ctx)
+	return query, err
+}
+
+// awaitBuckets reads the buckets once every object store can list them.
+func (r *run) awaitBuckets(ctx context.Context) (found []attach.Bucket, _ error) {
+	err := r.Await(ctx, func(ctx context.Context) (_ string, err error) {
+		if err := r.checkClusterExists(ctx); err != nil {
+			return "", err
+		}
+		found, err = r.readBuckets(ctx)
+		if err != nil {
+			return fmt.Sprintf("the buckets: %v", err), nil
+		}
+		return "", nil
+	})
+	return found, err
 }
 
 // awaitedForVolumes says what the restore waits for while the volumes cannot be read. That is usually an MDS, although the

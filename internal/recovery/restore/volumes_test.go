@@ -5,14 +5,23 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/csi/provisioned"
+	"github.com/castellan-storage/castellan/internal/recovery"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
@@ -64,4 +73,52 @@ func TestWaitForTheVolumesNamesWhatIsAwaited(t *testing.T) {
 			t.Errorf("%s: the restore waits for %q (error %v), want %q and no advice to skip", name, got, err, c.want)
 		}
 	}
+}
+
+// impatientUser waits as the plugin does, with a timeout of a minute.
+type impatientUser struct{ recovery.User }
+
+func (impatientUser) Await(ctx context.Context, pending func(context.Context) (string, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for ctx.Err() == nil {
+		if what, err := pending(ctx); ctx.Err() == nil && (what == "" || err != nil) {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// The first listing fails after one subvolume, and the second takes longer than the timeout.
+func TestListingOfVolumesContinuesAndOutlastsTheTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		scheme := runtime.NewScheme()
+		err := errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme), csiv1.AddToScheme(scheme), bucketv1alpha1.AddToScheme(scheme))
+		cluster := &cephv1.CephCluster{Namespace: "ns", Name: "c"}
+		store, storeErr := kittest.NewStore(scheme, cluster)
+		if err := errors.Join(err, storeErr, store.Client().Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)); err != nil {
+			t.Fatal(err)
+		}
+
+		r := &run{clusterUID: cluster.UID}
+		r.User = impatientUser{}
+		r.Client = store.Client()
+		r.Namespace = "ns"
+		r.Object = cluster
+		r.ceph = ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) { return ceph.Reply{}, io.EOF })
+
+		first := provisioned.Volume{Filesystem: "fs", Group: "csi", Name: "first"}
+		r.Volumes = func(ctx context.Context, _ string, q provisioned.Query) ([]provisioned.Volume, error) {
+			if !slices.Contains(q.Except, first.String()) {
+				time.Sleep(time.Second)
+				return []provisioned.Volume{first}, io.EOF
+			}
+			time.Sleep(time.Hour)
+			return []provisioned.Volume{{Name: "second"}}, ctx.Err()
+		}
+
+		if found, err := r.awaitVolumes(t.Context()); err != nil || len(found) != 2 {
+			t.Errorf("got %v, %v; want each of the two volumes once", found, err)
+		}
+	})
 }

@@ -44,6 +44,17 @@ func (r Resolver) ClusterIDs(ctx context.Context) (sets.Set[string], error) {
 	return sets.KeySet(all), err
 }
 
+// JournalNamespaces returns the RADOS namespaces, other than the default one, in which the cluster's CephFS volumes have their
+// CSI journals.
+func (r Resolver) JournalNamespaces(ctx context.Context) ([]string, error) {
+	all, err := r.routes(ctx)
+	namespaces := sets.New[string]()
+	for _, route := range slices.Concat(slices.Collect(maps.Values(all))...) {
+		namespaces.Insert(route.journalNamespace)
+	}
+	return sets.List(namespaces.Delete("", journal.DefaultCephFSNamespace)), err
+}
+
 // routes reads the routes of the Resolver's cluster.
 func (r Resolver) routes(ctx context.Context) (routes, error) {
 	namespaces, namespaceErr := list(ctx, r.Live, r.Namespace, &cephv1.CephBlockPoolRadosNamespace{})

@@ -72,16 +72,34 @@ type Located struct {
 	Cluster *cephv1.CephCluster
 }
 
+// ResolverOf returns the Resolver of the cluster in a namespace.
+type ResolverOf = func(ctx context.Context, namespace string) (consumers.Resolver, error)
+
 // Locate returns the data of a PersistentVolume in each CephCluster that it leads to. There are several only if a
-// ClientProfileMapping joins them. resolverOf returns the Resolver of the cluster in a namespace.
-func Locate(
-	ctx context.Context, clusters client.Reader, pv *corev1.PersistentVolume, resolverOf func(context.Context, string) (consumers.Resolver, error),
-) (found []Located, _ error) {
+// ClientProfileMapping joins them.
+func Locate(ctx context.Context, clusters client.Reader, pv *corev1.PersistentVolume, resolverOf ResolverOf) ([]Located, error) {
+	locator, err := ReadLocator(ctx, clusters, resolverOf)
+	if err != nil {
+		return nil, err
+	}
+	return locator.Locate(pv)
+}
+
+// Locator locates any number of PersistentVolumes without further reads.
+type Locator struct {
+	clusters []cephv1.CephCluster
+	// locators has the result of Resolver.Locator for each of the clusters.
+	locators []func(*corev1.PersistentVolume) (consumers.Location, bool)
+}
+
+// ReadLocator reads the CephClusters, and the clusterIDs that lead to each.
+func ReadLocator(ctx context.Context, clusters client.Reader, resolverOf ResolverOf) (*Locator, error) {
 	var list cephv1.CephClusterList
 	if err := clusters.List(ctx, &list); err != nil {
 		return nil, fmt.Errorf("listing CephClusters: %w", err)
 	}
 
+	locator := &Locator{clusters: list.Items}
 	for i := range list.Items {
 		resolver, err := resolverOf(ctx, list.Items[i].Namespace)
 		if err != nil {
@@ -91,8 +109,16 @@ func Locate(
 		if err != nil {
 			return nil, err
 		}
+		locator.locators = append(locator.locators, locate)
+	}
+	return locator, nil
+}
+
+// Locate is the function Locate for what ReadLocator has read.
+func (l *Locator) Locate(pv *corev1.PersistentVolume) (found []Located, _ error) {
+	for i, locate := range l.locators {
 		if at, ours := locate(pv); ours {
-			found = append(found, Located{Data: Of(pv, at), Cluster: &list.Items[i]})
+			found = append(found, Located{Data: Of(pv, at), Cluster: &l.clusters[i]})
 		}
 	}
 	if len(found) == 0 {

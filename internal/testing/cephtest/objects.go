@@ -63,6 +63,15 @@ func (c *Cluster) ReadObject(ctx context.Context, o ceph.Object, max int) (data 
 	return data, err
 }
 
+// ReadStart implements ceph.Objects.
+func (c *Cluster) ReadStart(ctx context.Context, o ceph.Object, length int) (data []byte, err error) {
+	err = c.at(ctx, "read", o, false, func(x *object) error {
+		data = slices.Clone(x.data[:min(length, len(x.data))])
+		return nil
+	})
+	return data, err
+}
+
 // Modified implements ceph.Objects.
 func (c *Cluster) Modified(ctx context.Context, o ceph.Object) (modified time.Time, err error) {
 	err = c.at(ctx, "stat", o, false, func(x *object) error {

@@ -175,7 +175,8 @@ func (s *suite) rbd(t *testing.T) {
 	}
 	_, err = runner.Run(ctx, tool.Call{Program: "rbd", Args: []string{"create", "--image=idle", "--size=9", "--pool=" + name}})
 	succeeds(t, err)
-	if got, err := reader.Usage(ctx, name, nil); err != nil || len(got) != 1 || got[0].Size != 9<<20 || got[0].Used == nil || *got[0].Used != 0 {
+	got, err := reader.InPool(ctx, name)
+	if err := errors.Join(err, reader.Measure(ctx, got, nil)); err != nil || len(got) != 1 || got[0].Size != 9<<20 || got[0].Used == nil || *got[0].Used != 0 {
 		t.Errorf("usage: %+v, %v", got, err)
 	}
 	prints(t, "map[]")(images.Busiest(ctx, s.c))

@@ -34,6 +34,8 @@ func (s *suite) objects(t *testing.T) {
 	for name, obj := range map[string]ceph.Object{"no object": at, "no pool": nowhere} {
 		_, err := o.ReadObject(ctx, obj, 10)
 		absent(name+": read", err)
+		_, err = o.ReadStart(ctx, obj, 10)
+		absent(name+": read the start", err)
 		_, err = o.Omap(ctx, obj)
 		absent(name+": omap", err)
 		_, err = o.Modified(ctx, obj)
@@ -47,6 +49,11 @@ func (s *suite) objects(t *testing.T) {
 	}
 	if got, err := o.ReadObject(ctx, at, 7); err != nil || string(got) != "content" {
 		t.Errorf("read: %q, %v", got, err)
+	}
+	for length, want := range map[int]string{3: "con", 100: "content"} {
+		if got, err := o.ReadStart(ctx, at, length); err != nil || string(got) != want {
+			t.Errorf("the first %d bytes: %q, %v; want %q", length, got, err, want)
+		}
 	}
 	if modified, err := o.Modified(ctx, at); err != nil || modified.IsZero() {
 		t.Errorf("stat: %v, %v; want the time of the write", modified, err)
