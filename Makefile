@@ -350,6 +350,14 @@ bench-clusters: assets ## time to edit one of CLUSTERS (4) small clusters, befor
 bench-flood: assets ## time to bind a claim beside broken and hanging objects, and then beside FLOOD (0) failing claims
 	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkTenants$$' -benchtime 1x ./internal/operator -flood $(FLOOD)
 
+VOLUMES ?= 300,3000
+BUCKETS ?= 1000
+.PHONY: bench-volumes
+bench-volumes: FOREIGN = 10000
+bench-volumes: assets ## cost of the plugin's commands and the idle operator with VOLUMES (300,3000), BUCKETS (1000) and FOREIGN (10000) pods and Secrets
+	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkVolumes$$' -benchtime 1x ./internal/operator \
+		-volumes $(VOLUMES) -claims $(BUCKETS) -foreign $(FOREIGN) -profiles '$(abspath $(PROFILES))'
+
 .PHONY: bench-csi
 bench-csi: assets ## time to publish a change of a CSI replication, and 1,000 profiles
 	$(SERVER_ENV) go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkCSI' -benchtime 1x ./test/integration

@@ -212,7 +212,7 @@ sections:
       tests: TestRecipes
       limits: On the host network, without the PG autoscaler, and without an ingress controller. A recipe says which of its steps have not run.
     - name: "[Undeleting a PVC](guides/undelete.md), [space and load by PVC](guides/volume-usage.md)"
-      tests: TestUndelete TestVolumeUsage TestCephCSI
+      tests: TestUndelete TestVolumeUsage TestManyVolumes TestCephCSI
       limits: Space and load only with the stand-in. No load for CephFS volumes.
     - name: "[Giving a PVC another volume](guides/volume-swap.md)"
       tests: TestVolumeSwap TestVolSync

@@ -38,7 +38,7 @@ import (
 
 var (
 	benchUsers         = flag.Int("users", 200, "number of object users in BenchmarkManyTenants")
-	benchClaims        = flag.Int("claims", 100, "number of bucket claims in BenchmarkManyTenants")
+	benchClaims        = flag.Int("claims", 100, "number of bucket claims in BenchmarkManyTenants and BenchmarkVolumes")
 	benchIdle          = flag.Int("idle", 0, "minutes for which BenchmarkManyTenants counts the requests of the idle operator; polls begin after five")
 	benchAllNamespaces = flag.Bool("all-namespaces", false, "in BenchmarkManyTenants, watch the tenant's namespace too, and so cache its Secrets")
 )

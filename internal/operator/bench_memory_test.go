@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"sync"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,37 +17,41 @@ import (
 
 var (
 	benchPerNode = flag.Int("per-node", 3, "OSDs per node in BenchmarkScale, at most 25")
-	benchForeign = flag.Int("foreign", 0, "number of pods, of Secrets and of PersistentVolumes of other applications in BenchmarkScale")
+	benchForeign = flag.Int("foreign", 0, "number of pods, of Secrets and of PersistentVolumes of other applications; BenchmarkVolumes has no such volumes")
 	benchResults = flag.String("results", "", "file to which BenchmarkScale appends a line for each step, for hack/benchplot")
 )
 
+// inParallel calls create with the numbers from first to below end.
+func (r *benchRig) inParallel(first, end int, create func(i int) error) {
+	var group errgroup.Group
+	group.SetLimit(8)
+	for i := first; i < end; i++ {
+		group.Go(func() error { return create(i) })
+	}
+	r.must(group.Wait())
+}
+
 // addForeign creates the objects of another application, and makes the operator watch all namespaces.
-func (r *benchRig) addForeign(n int) {
-	const namespace, workers = "application", 8
+func (r *benchRig) addForeign(podsAndSecrets, volumes int) {
+	const namespace = "application"
 	r.allNamespaces = true
 	r.must(r.c.Create(r.Context(), &corev1.Namespace{Name: namespace}))
 
-	var group sync.WaitGroup
-	errs := make([]error, workers)
-	for w := range workers {
-		group.Go(func() {
-			for i := w; i < n && errs[w] == nil; i += workers {
-				meta := metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint("web-", i), Labels: map[string]string{"app": "web"}}
-				pod := &corev1.Pod{ObjectMeta: *meta.DeepCopy(), Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "web:1"}}}}
-				secret := &corev1.Secret{ObjectMeta: *meta.DeepCopy(), Data: map[string][]byte{"key": make([]byte, 1024)}}
-				volume := &corev1.PersistentVolume{Name: meta.Name, Spec: corev1.PersistentVolumeSpec{
-					Capacity:               corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
-					AccessModes:            []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-					PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: "example.com", VolumeHandle: meta.Name}},
-				}}
-				errs[w] = errors.Join(r.c.Create(r.Context(), pod), r.c.Create(r.Context(), secret), r.c.Create(r.Context(), volume))
-			}
-		})
-	}
-
-	group.Wait()
-	r.must(errors.Join(errs...))
-	fmt.Printf("%d foreign pods, Secrets and PersistentVolumes each\n", n)
+	r.inParallel(0, podsAndSecrets, func(i int) error {
+		meta := metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint("web-", i), Labels: map[string]string{"app": "web"}}
+		pod := &corev1.Pod{ObjectMeta: *meta.DeepCopy(), Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "web:1"}}}}
+		secret := &corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"key": make([]byte, 1024)}}
+		return errors.Join(r.c.Create(r.Context(), pod), r.c.Create(r.Context(), secret))
+	})
+	r.inParallel(0, volumes, func(i int) error {
+		name := fmt.Sprint("web-", i)
+		return r.c.Create(r.Context(), &corev1.PersistentVolume{Name: name, Spec: corev1.PersistentVolumeSpec{
+			Capacity:               corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
+			AccessModes:            []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: "example.com", VolumeHandle: name}},
+		}})
+	})
+	fmt.Printf("%d foreign pods and Secrets each, and %d foreign PersistentVolumes\n", podsAndSecrets, volumes)
 }
 
 // memoryMB returns a field of the operator's /proc/PID/status in MiB.

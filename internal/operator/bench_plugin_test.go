@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -117,6 +119,12 @@ func (r *benchRig) diagnose(p *plugin.Plugin, situation string) {
 			return answer.State
 		})
 	}
+
+	cluster := benchCluster()
+	r.must(r.c.Get(r.Context(), client.ObjectKeyFromObject(cluster), cluster))
+	status, err := json.Marshal(cluster.Status)
+	r.must(err)
+	fmt.Printf("  the CephCluster's status, %s: %d KiB\n", situation, len(status)>>10)
 
 	if dumps > 0 {
 		r.Errorf("%s: status and why caused %d dumps of the OSD map, want 0", situation, dumps)

@@ -76,7 +76,7 @@ func BenchmarkScale(b *testing.B) {
 	r.must(r.c.Create(b.Context(), &corev1.Namespace{Name: benchNamespace}))
 	world := sim.Large(b, server.Config(b), r.c, benchNamespace, fake, nodes, osdsPerNode, *benchRacks)
 	if *benchForeign > 0 {
-		r.addForeign(*benchForeign)
+		r.addForeign(*benchForeign, *benchForeign)
 	}
 
 	r.start()

@@ -8,11 +8,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
-
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/lab/ceph"
 	"github.com/castellan-storage/castellan/lab/testlab"
@@ -88,7 +83,6 @@ func TestVolumeUsage(t *testing.T) {
 	})
 	g.verify(t, data, "node2", blockWriter.stop(t))
 	g.verify(t, files, "node2", fileWriter.stop(t))
-	t.Run("1000 images", func(t *testing.T) { testManyImages(t, g) })
 }
 
 func testVolumeList(t *testing.T, g volumeGuide, data ceph.PVC) {
@@ -127,57 +121,4 @@ func testVolumeList(t *testing.T, g volumeGuide, data ceph.PVC) {
 	g.run(t, "volume ls", 0, fmt.Sprintf(`(?s)%[1]s +cephfs-pvc +bound +1 GiB +\S+ [KM]iB +myfs:csi/.*%[1]s +rbd-pvc +bound +1 GiB +\S+ MiB +replicapool/`+
 		`.*- +- +orphaned +1 MiB +0 B +myfs:csi/csi-vol`+id+"4", data.Namespace), "volume ls", "volume ls -o wide")
 	g.run(t, "volume ls --by-namespace", 0, data.Namespace+` +2 +2 GiB +\S+ MiB`)
-}
-
-const createImages = `
-import rados, rbd
-from concurrent.futures import ThreadPoolExecutor
-with rados.Rados(conffile="") as cluster, cluster.open_ioctx("many") as pool, ThreadPoolExecutor(16) as threads:
-    list(threads.map(lambda i: rbd.RBD().create(pool, "csi-vol-00000000-0000-0000-0000-%012d" % i, 1 << 30), range(1000)))
-`
-
-func testManyImages(t *testing.T, g volumeGuide) {
-	g.tool(t, "ceph osd pool create many 8")
-	defer g.tool(t, "ceph osd pool rm many many --yes-i-really-really-mean-it")
-	g.tool(t, "rbd pool init many")
-	_, err := g.ceph.Tool(stepContext(t), []byte(createImages), "python3", "-")
-	noError(t, err)
-	volumes := g.lab.Kube().CoreV1().PersistentVolumes()
-	defer func() {
-		noError(t, volumes.DeleteCollection(context.Background(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "e2e=many"}))
-	}()
-	const claimed = 990
-	for i := range claimed {
-		image := fmt.Sprintf("csi-vol-00000000-0000-0000-0000-%012d", i)
-		_, err := volumes.Create(t.Context(), &corev1.PersistentVolume{
-			Name: fmt.Sprint("many-", i), Labels: map[string]string{"e2e": "many"},
-			Spec: corev1.PersistentVolumeSpec{
-				Capacity:    corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
-				AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: "many",
-				PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{
-					Driver: "rook-ceph.rbd.csi.ceph.com", VolumeHandle: image,
-					VolumeAttributes: map[string]string{"clusterID": ceph.Namespace, "pool": "many", "imageName": image},
-				}},
-			},
-		}, metav1.CreateOptions{})
-		noError(t, err)
-	}
-	// The best of three, since Kubernetes is still busy with the new volumes.
-	best := time.Hour
-	for range 3 {
-		begun, known, orphaned := time.Now(), 0, 0
-		for name, v := range g.list(t) {
-			if strings.HasPrefix(name, "many/") && v.Used != nil && v.Size == 1<<30 {
-				known++
-				orphaned += strings.Count(v.State, "orphaned")
-			}
-		}
-		t.Log("volume ls took", time.Since(begun))
-		if best = min(best, time.Since(begun)); known != 1000 || orphaned != 1000-claimed {
-			t.Errorf("%d images have a size and use, and %d are orphaned", known, orphaned)
-		}
-	}
-	if measured(t, "volume-ls/1000-images", best); best > 5*time.Second {
-		t.Errorf("volume ls took %v", best)
-	}
 }
