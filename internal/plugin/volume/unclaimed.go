@@ -213,7 +213,7 @@ func readOrphans(ctx context.Context, p *plugin.Plugin, namespace string, query 
 	}
 
 	// Kubernetes is read last, so that a new volume does not look orphaned.
-	in, err := attach.Read(ctx, p.Client, namespace, resolver.OperatorNamespace)
+	in, err := attach.ReadWithoutBuckets(ctx, p.Client, namespace, resolver.OperatorNamespace)
 	in.Volumes.Found = found
 	return in.Volumes, err
 }

@@ -46,14 +46,27 @@ func (in Inputs) Plan() (Plan, error) {
 
 // Read reads the StorageClasses of the cluster in a namespace, and all claims, volumes and ObjectBuckets.
 func Read(ctx context.Context, kubeClient client.Client, namespace, operatorNamespace string) (Inputs, error) {
+	inputs, err := ReadWithoutBuckets(ctx, kubeClient, namespace, operatorNamespace)
+	if err != nil {
+		return Inputs{}, err
+	}
+
+	var claims bucketv1alpha1.ObjectBucketClaimList
+	var buckets bucketv1alpha1.ObjectBucketList
+	err = cmp.Or(recovery.ListIfInstalled(ctx, kubeClient, &claims), recovery.ListIfInstalled(ctx, kubeClient, &buckets))
+	inputs.Buckets.Claims = claims.Items
+	inputs.Buckets.ObjectBuckets = buckets.Items
+	return inputs, err
+}
+
+// ReadWithoutBuckets is Read for a caller that plans only volumes.
+func ReadWithoutBuckets(ctx context.Context, kubeClient client.Client, namespace, operatorNamespace string) (Inputs, error) {
 	var (
 		classes storagev1.StorageClassList
 		pvcs    corev1.PersistentVolumeClaimList
 		pvs     corev1.PersistentVolumeList
-		claims  bucketv1alpha1.ObjectBucketClaimList
-		buckets bucketv1alpha1.ObjectBucketList
 	)
-	for _, list := range []client.ObjectList{&classes, &pvcs, &pvs, &claims, &buckets} {
+	for _, list := range []client.ObjectList{&classes, &pvcs, &pvs} {
 		if err := recovery.ListIfInstalled(ctx, kubeClient, list); err != nil {
 			return Inputs{}, err
 		}
@@ -66,7 +79,7 @@ func Read(ctx context.Context, kubeClient client.Client, namespace, operatorName
 
 	inputs := Inputs{
 		Volumes: Volumes{OtherClasses: sets.New[string](), PVs: pvs.Items, PVCs: pvcs.Items},
-		Buckets: Buckets{Stores: map[string]types.NamespacedName{}, ObjectBuckets: buckets.Items, Claims: claims.Items},
+		Buckets: Buckets{Stores: map[string]types.NamespacedName{}},
 	}
 	for i := range classes.Items {
 		class := &classes.Items[i]

@@ -135,7 +135,7 @@ func (r *run) awaitVolumes(ctx context.Context) (found []provisioned.Volume, _ e
 
 // volumesToRead returns the query for the volumes whose PVCs are not known, except those that have been read.
 func (r *run) volumesToRead(ctx context.Context, read []provisioned.Volume) (provisioned.Query, error) {
-	inputs, err := attach.Read(ctx, r.Client, r.Namespace, r.operator.Namespace)
+	inputs, err := attach.ReadWithoutBuckets(ctx, r.Client, r.Namespace, r.operator.Namespace)
 	if err != nil {
 		return provisioned.Query{}, err
 	}
