@@ -29,8 +29,6 @@ import (
 type Inputs struct {
 	Volumes Volumes
 	Buckets Buckets
-	// JournalNamespaces is for provisioned.Query.
-	JournalNamespaces []string
 }
 
 // Plan returns the plan for the volumes, followed by that for the buckets.
@@ -48,14 +46,27 @@ func (in Inputs) Plan() (Plan, error) {
 
 // Read reads the StorageClasses of the cluster in a namespace, and all claims, volumes and ObjectBuckets.
 func Read(ctx context.Context, kubeClient client.Client, namespace, operatorNamespace string) (Inputs, error) {
+	inputs, err := ReadWithoutBuckets(ctx, kubeClient, namespace, operatorNamespace)
+	if err != nil {
+		return Inputs{}, err
+	}
+
+	var claims bucketv1alpha1.ObjectBucketClaimList
+	var buckets bucketv1alpha1.ObjectBucketList
+	err = cmp.Or(recovery.ListIfInstalled(ctx, kubeClient, &claims), recovery.ListIfInstalled(ctx, kubeClient, &buckets))
+	inputs.Buckets.Claims = claims.Items
+	inputs.Buckets.ObjectBuckets = buckets.Items
+	return inputs, err
+}
+
+// ReadWithoutBuckets is Read for a caller that plans only volumes.
+func ReadWithoutBuckets(ctx context.Context, kubeClient client.Client, namespace, operatorNamespace string) (Inputs, error) {
 	var (
 		classes storagev1.StorageClassList
 		pvcs    corev1.PersistentVolumeClaimList
 		pvs     corev1.PersistentVolumeList
-		claims  bucketv1alpha1.ObjectBucketClaimList
-		buckets bucketv1alpha1.ObjectBucketList
 	)
-	for _, list := range []client.ObjectList{&classes, &pvcs, &pvs, &claims, &buckets} {
+	for _, list := range []client.ObjectList{&classes, &pvcs, &pvs} {
 		if err := recovery.ListIfInstalled(ctx, kubeClient, list); err != nil {
 			return Inputs{}, err
 		}
@@ -68,7 +79,7 @@ func Read(ctx context.Context, kubeClient client.Client, namespace, operatorName
 
 	inputs := Inputs{
 		Volumes: Volumes{OtherClasses: sets.New[string](), PVs: pvs.Items, PVCs: pvcs.Items},
-		Buckets: Buckets{Stores: map[string]types.NamespacedName{}, ObjectBuckets: buckets.Items, Claims: claims.Items},
+		Buckets: Buckets{Stores: map[string]types.NamespacedName{}},
 	}
 	for i := range classes.Items {
 		class := &classes.Items[i]
@@ -89,9 +100,6 @@ func Read(ctx context.Context, kubeClient client.Client, namespace, operatorName
 
 		place := provisioned.Place{Pool: location.Pool, RadosNamespace: location.RadosNamespace, Filesystem: location.Filesystem, Group: location.Group}
 		inputs.Volumes.Classes = append(inputs.Volumes.Classes, Class{StorageClass: class, Place: place})
-		if location.JournalNamespace != "" && !slices.Contains(inputs.JournalNamespaces, location.JournalNamespace) {
-			inputs.JournalNamespaces = append(inputs.JournalNamespaces, location.JournalNamespace)
-		}
 	}
 	return inputs, nil
 }
