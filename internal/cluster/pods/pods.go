@@ -122,8 +122,8 @@ func Hash(template corev1.PodTemplateSpec, nodeImage string) string {
 	template.Spec.InitContainers = slices.Clone(template.Spec.InitContainers)
 	template.Spec.Containers = slices.Clone(template.Spec.Containers)
 
-	// Helpers used to have the pull policy of the other containers. They are hashed with that policy, so that the hashes of
-	// existing Deployments stay valid.
+	// Helpers are hashed with the pull policy of the other containers. Any other value would change the hashes that existing
+	// Deployments have stored, and so restart every daemon.
 	var policy corev1.PullPolicy
 	all := slices.Concat(template.Spec.InitContainers, template.Spec.Containers)
 	if i := slices.IndexFunc(all, func(c corev1.Container) bool { return !isHelper(c, nodeImage) }); i >= 0 {

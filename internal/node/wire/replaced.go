@@ -3,7 +3,7 @@ package wire
 import "strconv"
 
 // ReplacedKey is the key in the status ConfigMap that holds the result (a Replaced) of the node's last replacement, as
-// JSON.
+// JSON. It is untrimmed, with the time of each step, for whoever examines the node. The operator reads only ReplacedKeyOf.
 const ReplacedKey = "replace"
 
 // ReplacedKeyOf returns the ConfigMap key for one OSD's last result. Separate keys keep concurrent
@@ -67,7 +67,7 @@ const (
 type Replaced struct {
 	OSD     int    `json:"osd"`
 	OldUUID string `json:"oldUUID"`
-	// Attempt echoes the request's; 0 if the node binary predates the field.
+	// Attempt echoes the request's.
 	Attempt int `json:"attempt,omitempty"`
 	// UUID identifies the new OSD. It is empty if none was created.
 	UUID    string `json:"uuid,omitempty"`

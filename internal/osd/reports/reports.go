@@ -193,22 +193,13 @@ func Devices(cm *corev1.ConfigMap) ([]wire.Device, error) {
 	return devices, nil
 }
 
-// Replaced returns the node's latest replacement result for osd, followed by its latest result for
-// any OSD, skipping missing or malformed entries. Older castellan-node versions write only the
-// latter.
-func Replaced(cm *corev1.ConfigMap, osd int) []*wire.Replaced {
-	if cm == nil {
+// Replaced returns the node's latest replacement result for osd, or nil if that is missing or malformed. cm may be nil.
+func Replaced(cm *corev1.ConfigMap, osd int) *wire.Replaced {
+	var result wire.Replaced
+	if cm == nil || json.Unmarshal([]byte(cm.Data[wire.ReplacedKeyOf(osd)]), &result) != nil {
 		return nil
 	}
-
-	var all []*wire.Replaced
-	for _, key := range []string{wire.ReplacedKeyOf(osd), wire.ReplacedKey} {
-		var result wire.Replaced
-		if cm.Data[key] != "" && json.Unmarshal([]byte(cm.Data[key]), &result) == nil {
-			all = append(all, &result)
-		}
-	}
-	return all
+	return &result
 }
 
 // StatusMapOf builds a node's status ConfigMap for OSDs that a restore has found there. It lacks the label with the hash of

@@ -115,9 +115,7 @@ func Compare(want []Desired, have map[int]Actual, allow Allowed) []Update {
 func desiredOf(resolver *selection.Resolver, osd selection.OSD) (Desired, bool) {
 	settings := resolver.Settings(osd)
 	setIsGone := settings.Unlisted && osd.Record.Volumes != nil
-	// Until the next device scan, the record of an earlier version has only some of the disk's links.
-	mayBeListed := settings.Unlisted && osd.Record.Data.ByID != "" && len(osd.Record.Data.Links) == 0
-	if settings.Invalid != nil || setIsGone || mayBeListed {
+	if settings.Invalid != nil || setIsGone {
 		return Desired{}, false
 	}
 

@@ -39,11 +39,6 @@ func TestRookSemantics(t *testing.T) {
 			storage: fmt.Sprintf(byLink, "ssd"),
 		},
 		{
-			name:    "the class is left alone until a scan has reported the device's links",
-			storage: fmt.Sprintf(byLink, "ssd"),
-			change:  func(record *wire.OSD, _ *Actual) { record.Data.Links = nil },
-		},
-		{
 			name:    "the cluster's primaryAffinity applies to an existing OSD",
 			storage: `config: {primaryAffinity: "0.5"}`,
 			want:    toHalf,

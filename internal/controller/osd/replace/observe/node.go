@@ -246,25 +246,19 @@ func osdInSlot(snapshot *view.View, saved plan.SavedState) string {
 func reportOf(snapshot *view.View, id int, saved plan.SavedState) (_ *wire.Replaced, why string) {
 	const noReport = "its Job has ended without a report of this attempt"
 	attempt := saved.Attempt
-	if attempt == nil {
-		return nil, noReport
-	}
+	report := reports.Replaced(snapshot.Reports[spec.StatusMap(saved.Node)], id)
 
-	for _, report := range reports.Replaced(snapshot.Reports[spec.StatusMap(saved.Node)], id) {
-		mismatch := ""
-		switch {
-		case report.OSD != id || report.OldUUID != saved.UUID:
-			mismatch = fmt.Sprintf("%s: the report on node %s is for osd.%d (uuid %s)", noReport, saved.Node, report.OSD, report.OldUUID)
-		case report.Attempt != 0 && report.Attempt != attempt.Number:
-			mismatch = fmt.Sprintf("%s, number %d: the report on node %s is for number %d", noReport, attempt.Number, saved.Node, report.Attempt)
-		case report.Device != saved.DataDevice():
-			mismatch = fmt.Sprintf("%s: the report on node %s is for the disk %s", noReport, saved.Node, report.Device)
-		default:
-			return report, ""
-		}
-		why = cmp.Or(why, mismatch)
+	switch {
+	case attempt == nil || report == nil:
+		return nil, noReport
+	case report.OSD != id || report.OldUUID != saved.UUID:
+		return nil, fmt.Sprintf("%s: the report on node %s is for osd.%d (uuid %s)", noReport, saved.Node, report.OSD, report.OldUUID)
+	case report.Attempt != attempt.Number:
+		return nil, fmt.Sprintf("%s, number %d: the report on node %s is for number %d", noReport, attempt.Number, saved.Node, report.Attempt)
+	case report.Device != saved.DataDevice():
+		return nil, fmt.Sprintf("%s: the report on node %s is for the disk %s", noReport, saved.Node, report.Device)
 	}
-	return nil, cmp.Or(why, noReport)
+	return report, ""
 }
 
 // IncompleteUUID returns the uuid of an OSD that the node created but did not verify, or "none". A

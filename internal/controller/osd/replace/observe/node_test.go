@@ -89,7 +89,7 @@ func TestReportInterpretation(t *testing.T) {
 		}
 
 		cluster := newHalfReplaced(t)
-		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKey: string(encoded)}}}
+		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKeyOf(5): string(encoded)}}}
 		cluster.view.OSDs.AddDisks(reports.Record{Node: "n1", ID: 5, UUID: "v5"})
 		saved := &plan.SavedState{
 			UUID:    "u5",
@@ -123,7 +123,7 @@ func TestOverwrittenReport(t *testing.T) {
 		cluster.view.Now = testTime.Add(c.after)
 		id := map[string]string{"v5": "5", "v6": "6"}[c.uuid]
 		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
-			wire.ReplacedKey: `{"osd":` + id + `,"oldUUID":"u` + id + `","device":"/dev/sdx","result":"done","uuid":"` + c.uuid + `"}`}}}
+			wire.ReplacedKeyOf(5): `{"osd":` + id + `,"oldUUID":"u` + id + `","attempt":1,"device":"/dev/sdx","result":"done","uuid":"` + c.uuid + `"}`}}}
 		cluster.view.OSDs.AddDisks(reports.Record{Node: "n1", ID: 5, UUID: "v5"})
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
 
@@ -148,9 +148,10 @@ func TestReportsOfOtherRuns(t *testing.T) {
 			wantText: "DiskIOError: it cannot be read",
 		},
 		{
-			name:     "of an older node binary, without an attempt number",
-			report:   `{"osd":5,"oldUUID":"u5","device":"/dev/sdx","result":"refused","reason":"DiskIOError","message":"it cannot be read"}`,
-			wantText: "DiskIOError: it cannot be read",
+			name:      "without an attempt number",
+			report:    `{"osd":5,"oldUUID":"u5","device":"/dev/sdx","result":"refused","reason":"DiskIOError","message":"it cannot be read"}`,
+			wantText:  "number 4: the report on node n1 is for number 0",
+			wantRetry: time.Minute,
 		},
 		{
 			name:      "of an earlier attempt",
@@ -172,7 +173,7 @@ func TestReportsOfOtherRuns(t *testing.T) {
 		},
 		{
 			name:      "of another disk",
-			report:    `{"osd":5,"oldUUID":"u5","device":"/dev/sdy","result":"failed"}`,
+			report:    `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdy","result":"failed"}`,
 			wantText:  "is for the disk /dev/sdy",
 			wantRetry: time.Minute,
 		},
@@ -180,7 +181,7 @@ func TestReportsOfOtherRuns(t *testing.T) {
 	} {
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
 		cluster := newHalfReplaced(t)
-		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
+		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKeyOf(5): c.report}}}
 
 		s := facts{ID: 5, CephAnswered: true, Exists: true, Destroyed: true, Saved: saved}
 		observed := Observed{Jobs: jobs.Found{Prepare: endedJob("m", testTime, batchv1.JobFailed)}}
@@ -221,7 +222,7 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 			Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Incomplete: c.savedIncomplete},
 		}
 		cluster := newHalfReplaced(t)
-		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
+		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKeyOf(5): c.report}}}
 		cluster.view.OSDs.AddDisks(reports.Record{Node: "n1", ID: 5, UUID: "v5"})
 
 		s := facts{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}
@@ -288,8 +289,6 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 			data:      map[string]string{"replace-5": mine, "replace-6": others, "replace": others},
 			wantFinal: true,
 		},
-		{name: "the node writes only the shared key", data: map[string]string{"replace": mine}, wantFinal: true},
-		{name: "its own key has the report of the previous attempt", data: map[string]string{"replace-5": earlier, "replace": mine}, wantFinal: true},
 		{
 			name:      "only the report of the previous attempt is left",
 			data:      map[string]string{"replace-5": earlier, "replace": others},
