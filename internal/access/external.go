@@ -105,8 +105,8 @@ type Import struct {
 	Endpoints *corev1.ConfigMap
 	// Mons are those in Endpoints. Cluster.List has those of ProviderRecord instead, if there are any.
 	Mons endpoints.List
-	// Recorded is true if ProviderRecord exists.
-	Recorded bool
+	// Record is the ConfigMap of ProviderRecord, or nil.
+	Record *corev1.ConfigMap
 	// Problem is set if Secret or Endpoints is missing or invalid. The Cluster then has neither identity nor mons.
 	Problem *kit.Wait
 }
@@ -143,7 +143,7 @@ func (r Reader) readProvider(
 	if err != nil {
 		return Cluster{}, err
 	}
-	cluster.Import.Recorded = recordObject != nil
+	cluster.Import.Record = recordObject
 
 	imported, problem := parseImport(cluster.Import, cl, credentials.Data)
 	if problem != nil {

@@ -32,8 +32,8 @@ const (
 	// +on=CephCluster +polarity=healthy +see=guides/ceph-settings.md#options-without-effect
 	ConditionCephSettingsApplied = "CephSettingsApplied"
 
-	// ConditionOperatorConflict is present while Rook or ceph-csi-operator still runs, or the release of Rook or Ceph
-	// cannot be adopted. Castellan changes nothing meanwhile.
+	// ConditionOperatorConflict is present while Rook or ceph-csi-operator still runs, the release of Rook or Ceph
+	// cannot be adopted, or the stored state needs a later release of Castellan. Castellan changes nothing meanwhile.
 	// +on=CephCluster, Driver +polarity=problem +see=getting-started/migrate-from-rook.md#3-verify
 	ConditionOperatorConflict = "OperatorConflict"
 

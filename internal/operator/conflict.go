@@ -16,15 +16,17 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/state"
 )
 
-// errConflict restarts the manager when a former operator starts or stops. A former operator is one that Castellan
-// replaces: Rook or ceph-csi-operator.
-var errConflict = errors.New("a former operator has started or stopped")
+// errConflict restarts the manager when a former operator starts or stops, or another replica has migrated the state. A former
+// operator is one that Castellan replaces: Rook or ceph-csi-operator.
+var errConflict = errors.New("a former operator has started or stopped, or the state's version has changed")
 
 // conflictPollInterval is how often to look for former operators.
 const conflictPollInterval = 5 * time.Second
@@ -145,29 +147,38 @@ func (p *process) hasRights(ctx context.Context, watched scope, operator former.
 
 // controllersAllowedToRun returns the controllers to run, in one of three situations:
 //
-//   - If a former operator runs, or must come back, they are only the conflict controllers, which report that.
+//   - If a former operator runs or must come back, or the state needs a later release, the operator stands by. It then runs
+//     only the conflict controllers, which report that.
 //   - If a cluster cannot be adopted while Castellan already runs others, the controllers in list run too, but skip its namespace.
 //   - Otherwise, the conflict controllers and all of list run.
 //
 // It also starts a goroutine that polls until ctx is done, and calls changed once this decision is out of date.
-func (p *process) controllersAllowedToRun(ctx context.Context, watched scope, list []entry, changed func()) ([]entry, error) {
+func (p *process) controllersAllowedToRun(
+	ctx context.Context, watched scope, stamp state.Stamp, list []entry, changed func(),
+) (run []entry, standsBy bool, _ error) {
 	conflict, err := p.conflict(ctx, watched, list)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 
 	var refused refusals
 	if slices.ContainsFunc(list, func(e entry) bool { return !isCSI(e) }) {
 		refused, err = p.unadoptable(ctx, watched)
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
 	}
 
 	// A cluster that cannot be adopted comes first, because stopping the former operator would not help then.
-	reason, message := reasonFormerOperator, conflict
+	problem := cephv1.Problem{Reason: reasonFormerOperator, Message: conflict}
 	if refused.standByReason != "" {
-		reason, message = reasonUnadoptable, refused.standByReason
+		problem = cephv1.Problem{Reason: reasonUnadoptable, Message: refused.standByReason}
+	} else if err := state.Current().CheckReadable(stamp); err != nil {
+		problem = cephv1.Problem{
+			Reason:  reasonNewerState,
+			Message: "the operator changes nothing, and the daemons keep running: " + err.Error(),
+			Remedy:  advice.Do("install that release of the operator again").Guide("operations/upgrading.md#go-back-to-an-earlier-release"),
+		}
 	}
 
 	// The poll is not a runnable of the manager, which would start only after the caches have synced.
@@ -178,6 +189,10 @@ func (p *process) controllersAllowedToRun(ctx context.Context, watched scope, li
 				if now, err := p.unadoptable(ctx, watched); err == nil && !maps.Equal(now.byNamespace, refused.byNamespace) {
 					return true, nil
 				}
+			}
+
+			if now, err := state.Read(ctx, p.live, p.operator.Namespace); err == nil && now != stamp {
+				return true, nil
 			}
 
 			now, err := p.conflict(ctx, watched, list)
@@ -192,17 +207,16 @@ func (p *process) controllersAllowedToRun(ctx context.Context, watched scope, li
 	}()
 
 	// The conflict controllers also run if there is no conflict, to remove the condition.
-	var run []entry
 	for _, kind := range []string{"CephCluster", "Driver"} {
 		if i := slices.IndexFunc(list, func(e entry) bool { return kit.KindOf(e.Primary) == kind }); i >= 0 {
-			def := defineConflict(list[i].Primary, reason, message)
+			def := defineConflict(list[i].Primary, problem)
 			run = append(run, entry{def.Options.Name, list[i].group, def})
 		}
 	}
 
-	if message != "" {
-		p.log.Error(errors.New(message), "standing by")
-		return run, nil
+	if problem.Message != "" {
+		p.log.Error(errors.New(problem.Message), "standing by")
+		return run, true, nil
 	}
 
 	for _, e := range list {
@@ -211,7 +225,7 @@ func (p *process) controllersAllowedToRun(ctx context.Context, watched scope, li
 		}
 		run = append(run, e)
 	}
-	return run, nil
+	return run, false, nil
 }
 
 // The reasons of names.ConditionOperatorConflict.
@@ -220,21 +234,22 @@ const (
 	reasonFormerOperator = "FormerOperatorRunning"
 	// reasonUnadoptable means that the cluster's release of Rook or Ceph cannot be adopted.
 	reasonUnadoptable = "Unadoptable"
+	// reasonNewerState means that a later release has stored state that this one would misread.
+	reasonNewerState = "NewerState"
 )
 
-// defineConflict returns the conflictController for the objects of one kind. An empty message removes the condition.
-func defineConflict(kind kit.Object, reason, message string) kit.Definition {
-	return kit.Define(conflictController{kind, reason, message}, kit.Options{
+// defineConflict returns the conflictController for the objects of one kind. A problem without a message removes the condition.
+func defineConflict(kind kit.Object, problem cephv1.Problem) kit.Definition {
+	return kit.Define(conflictController{kind, problem}, kit.Options{
 		Name: "conflict-" + strings.ToLower(kit.KindOf(kind)), Concurrency: 1, Report: kit.Report{None: true},
 	})
 }
 
-// conflictController reports that Castellan stands by because a former operator is running, or must run first.
+// conflictController reports that Castellan stands by because another operator is running, or must run first.
 // It is the only controller that runs then, and it writes nothing but its condition.
 type conflictController struct {
 	kind    kit.Object
-	reason  string
-	message string
+	problem cephv1.Problem
 }
 
 // New implements kit.Controller.
@@ -247,13 +262,13 @@ func (conflictController) Observe(context.Context, kit.Object) (struct{}, error)
 
 // Plan implements kit.Controller.
 func (c conflictController) Plan(kit.Object, struct{}) kit.Plan {
-	if c.message == "" {
+	if c.problem.Message == "" {
 		return kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionOperatorConflict}}}
 	}
 	return kit.Plan{
-		Conditions: []kit.Condition{kit.Reporting(names.ConditionOperatorConflict, cephv1.Problem{Reason: c.reason, Message: c.message})},
+		Conditions: []kit.Condition{kit.Reporting(names.ConditionOperatorConflict, c.problem)},
 		// The other operator may drop the condition, so it is restored periodically.
-		Wait: &kit.Wait{Reason: c.reason, Message: c.message, Severity: cephv1.Blocked, For: 30 * time.Second},
+		Wait: &kit.Wait{Reason: c.problem.Reason, Message: c.problem.Message, Severity: cephv1.Blocked, For: 30 * time.Second},
 	}
 }
 

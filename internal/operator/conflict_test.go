@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/state"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
@@ -171,7 +172,7 @@ func TestStandsByForARookThatIsTooOld(t *testing.T) {
 		controller := entry{group: groupCeph,
 			Primary: &cephv1.CephCluster{}}
 		p := &process{live: store.Client(), operator: pods.Operator{Namespace: "storage"}}
-		run, err := p.controllersAllowedToRun(t.Context(), scope{namespaces: []string{"storage"}}, []entry{controller}, func() {})
+		run, _, err := p.controllersAllowedToRun(t.Context(), scope{namespaces: []string{"storage"}}, state.Stamp{Version: 1}, []entry{controller}, func() {})
 		if err != nil || len(run) != wantControllers {
 			t.Errorf("%s: %d controllers run (%v), want %d, including the one that reports conflicts", version, len(run), err, wantControllers)
 		}
@@ -201,7 +202,8 @@ func TestUnadoptableClusterStopsNoRunningOne(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		restarted := make(chan struct{})
-		run, err := p.controllersAllowedToRun(t.Context(), scope{namespaces: []string{"storage", "tenant"}}, []entry{controller}, func() { close(restarted) })
+		watched := scope{namespaces: []string{"storage", "tenant"}}
+		run, _, err := p.controllersAllowedToRun(t.Context(), watched, state.Stamp{Version: 1}, []entry{controller}, func() { close(restarted) })
 		if err != nil || len(run) != 2 {
 			t.Fatalf("%d controllers run (%v), want 2, including the one that reports conflicts", len(run), err)
 		}

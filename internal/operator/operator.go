@@ -50,6 +50,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/state"
 )
 
 // flags holds the operator's command-line flags.
@@ -94,7 +95,7 @@ func Command(version string) *cobra.Command {
 var errScope = errors.New("the watched namespaces have changed")
 
 // restartCauses are the errors with which manage asks for a new manager.
-var restartCauses = []error{errScope, errInstalled, errConflict, errLease}
+var restartCauses = []error{errScope, errInstalled, errConflict, errLease, errMigrated}
 
 // run runs the manager until ctx is done. A running cache cannot change its namespaces, so such a
 // change starts a new manager in the same process, keeping the Ceph connections.
@@ -488,9 +489,16 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, watched sc
 		return err
 	}
 
-	list, err = p.controllersAllowedToRun(ctx, watched, list, func() { restart(errConflict) })
+	stamp, err := state.Read(ctx, p.live, p.operator.Namespace)
 	if err != nil {
 		return err
+	}
+	list, standsBy, err := p.controllersAllowedToRun(ctx, watched, stamp, list, func() { restart(errConflict) })
+	if err != nil {
+		return err
+	}
+	if migrate := p.pendingMigration(watched, stamp, func() { restart(errMigrated) }); migrate != nil && !standsBy {
+		return mgr.Add(migrate)
 	}
 
 	p.planner.Store(newPlanner(deps, controllerNames(list)))

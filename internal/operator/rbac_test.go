@@ -159,7 +159,7 @@ func TestDeployedRBAC(t *testing.T) {
 	stop()
 
 	logged := log.String()
-	if strings.Contains(logged, "restarting the manager") {
+	if strings.Contains(strings.Replace(logged, "restarting the manager: "+errMigrated.Error(), "", 1), "restarting the manager") {
 		t.Error("the operator restarted for the same namespaces")
 	}
 	for line := range strings.SplitSeq(logged, "\n") {

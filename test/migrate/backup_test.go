@@ -27,6 +27,7 @@ import (
 	backupcmd "github.com/castellan-storage/castellan/internal/plugin/backup"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
+	"github.com/castellan-storage/castellan/internal/state"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
 	"github.com/castellan-storage/castellan/test/lib/operator"
@@ -130,6 +131,8 @@ func TestBackupOfEveryKind(t *testing.T) {
 	ctx := t.Context()
 	b.check(config.SetKey("dm-crypt/osd/1/luks", []byte("first-passphrase")).Do(ctx, b.ceph))
 	b.check(config.SetKey("binary", []byte{0, 255}).Do(ctx, b.ceph))
+	b.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: castellan-state, namespace: rook-ceph, labels: {app: rook-ceph-operator}},
+		data: {stamp: '{"version":1,"release":"v0.2.0","migratedFor":"x"}'}}`)
 
 	// Writing a backup changes nothing in Kubernetes or Ceph.
 	revision := b.store.Revision()
@@ -143,6 +146,8 @@ func TestBackupOfEveryKind(t *testing.T) {
 	connection := b.get(&corev1.Secret{ObjectMeta: meta(objectstore.SecretName("my-store"))})
 	b.equal("has the address of the original's gateways", false, a.Find("Secret", ns, connection.Name) != nil)
 	b.equal("has the OSDs' hosts", true, len(a.OSDHosts) > 0)
+	b.equal("version of the state", state.Stamp{Version: 1, Release: "v0.2.0"}, a.State)
+	b.equal("has the stamp as an object", false, a.Find("ConfigMap", ns, state.ConfigMap) != nil)
 	have := contentsOf(a)
 	want := []string{
 		"Namespace app", "Secret app/stage", "Secret app/passphrase", "Secret app/provisioner", "Secret app/s3", "CephObjectStoreUser app/tenant",

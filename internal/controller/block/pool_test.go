@@ -1,6 +1,7 @@
 package block
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -342,6 +343,24 @@ func TestTypoDoesNotResetParameter(t *testing.T) {
 		poolHas("p", "nosizechange=true"),
 		setSpec(p, size3),
 		poolHas("p", "nosizechange=false"),
+	)
+}
+
+// A later release has added a field to the pool's record, and is rolled back.
+func TestEditKeepsTheFieldsOfALaterRelease(t *testing.T) {
+	const key = "castellan/pools/p"
+	p := blockPool("p", size3)
+	play(t,
+		childtest.Create(p),
+		inCeph("add a field", func(ctx context.Context, c *cephtest.Cluster) error {
+			keys, err := config.New(c).ExportKeys(ctx)
+			return cmp.Or(err, config.SetKey(key, bytes.Replace(keys[key], []byte("{"), []byte(`{"later":1,`), 1)).Do(ctx, c))
+		}),
+		setSpec(p, size3+", parameters: {nosizechange: 'true'}"),
+		childtest.Shows(func(ctx context.Context, f *childtest.Fixture) string {
+			keys, err := config.New(f.Ceph).ExportKeys(ctx)
+			return fmt.Sprint(string(keys[key]), err)
+		}, `"later":1`, "nosizechange"),
 	)
 }
 

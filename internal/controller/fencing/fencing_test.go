@@ -314,7 +314,7 @@ func TestNodeReturnsHalfway(t *testing.T) {
 		f := fence{Node: "a", Boot: boot{BootID: "boot-0", SystemUUID: "a"}, Cause: causeTimeout, Since: w.apps.Now(), Addresses: []netip.Addr{netip.MustParseAddr("10.1.0.1")}}
 		w.apps.SetFault("a", apptest.KubeletDead)
 		w.apps.SetFault("a", apptest.None)
-		return w.Client.Create(ctx, f.configMap(w.cluster(ctx)))
+		return w.Client.Create(ctx, f.configMap(w.cluster(ctx), nil))
 	})
 	t.Run("before the first entry, it is left alone", func(t *testing.T) {
 		play(t, nil, enableTimeout(), saved, expectNoFence("a"), expectUntainted("a"))

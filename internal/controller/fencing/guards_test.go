@@ -82,7 +82,7 @@ func TestLibrbdClientIsAMountOnlyWithNBD(t *testing.T) {
 func TestGuardsOfABegunFence(t *testing.T) {
 	begun := together(blocklistByHand("10.1.0.1"), step("save a fence", func(ctx context.Context, w *world) error {
 		f := fence{Node: "a", Boot: boot{BootID: "boot-0", SystemUUID: "a"}, Cause: causeTimeout, Since: w.apps.Now(), Addresses: []netip.Addr{netip.MustParseAddr("10.1.0.1")}}
-		return w.Client.Create(ctx, f.configMap(w.cluster(ctx)))
+		return w.Client.Create(ctx, f.configMap(w.cluster(ctx), nil))
 	}))
 	slowDetach := func(slow bool) kittest.Act {
 		return change("set the pace of detaches", func(w *world) { w.apps.SlowDetach = slow })

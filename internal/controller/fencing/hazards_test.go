@@ -50,7 +50,7 @@ func restoreFence(node string, addresses ...string) kittest.Act {
 		for _, ip := range addresses {
 			f.Addresses = append(f.Addresses, netip.MustParseAddr(ip))
 		}
-		return w.Client.Create(ctx, f.configMap(w.cluster(ctx)))
+		return w.Client.Create(ctx, f.configMap(w.cluster(ctx), nil))
 	})
 }
 

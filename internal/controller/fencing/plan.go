@@ -320,7 +320,7 @@ func (s Observed) beginFence(cl *cephv1.CephCluster, suspect *suspect) decision 
 	// The fence is saved before the first entry is added, so that a crash cannot leave entries that nothing would remove.
 	message := fmt.Sprintf("blocklisting %s of node %s (cause: %s)", kit.Few(addressStrings(addresses)), suspect.Name, fenceCause)
 	event := kit.Event{Warning: true, Reason: "FencingNode", Message: message}
-	result.Steps = []kit.Action{kit.WithEvent{Event: event, Then: kit.Apply{Object: newFence.configMap(cl)}}}
+	result.Steps = []kit.Action{kit.WithEvent{Event: event, Then: kit.Apply{Object: newFence.configMap(cl, nil)}}}
 
 	// The CSI driver's fence may be adopted after the machine has rebooted. It is then saved only in order to be lifted.
 	if !newFence.Boot.ended(s.Nodes[suspect.Name]) {
@@ -539,7 +539,7 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 	sameBoot := node == nil || bootOf(node) == current.Boot
 	if own := s.ownAddresses(suspect.Name); sameBoot && current.lacks(own) {
 		current.Addresses = union(current.Addresses, own)
-		result.Steps = []kit.Action{kit.Apply{Object: current.configMap(cl)}}
+		result.Steps = []kit.Action{kit.Apply{Object: current.configMap(cl, s.Fences[suspect.Name].Object)}}
 	}
 	missing, shared := s.missingEntries(cl, current)
 	result.Steps = append(result.Steps, s.blocklistSteps(missing)...)
@@ -575,7 +575,7 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 		// The fence is therefore reopened, with a cause for which completeFence sets the taint.
 		current.Cause = causeTimeout
 		current.Complete = false
-		result.Steps = []kit.Action{kit.Apply{Object: current.configMap(cl)}}
+		result.Steps = []kit.Action{kit.Apply{Object: current.configMap(cl, s.Fences[suspect.Name].Object)}}
 	}
 
 	// The node is fenced, so a request to fence it is done.
@@ -678,7 +678,7 @@ func (s Observed) completeFence(cl *cephv1.CephCluster, suspect *suspect, curren
 
 	// The fence is saved as complete after the taint, so that a crash in between cannot skip the taint.
 	current.Complete = true
-	release.Steps = append(release.Steps, kit.Apply{Object: current.configMap(cl)})
+	release.Steps = append(release.Steps, kit.Apply{Object: current.configMap(cl, s.Fences[suspect.Name].Object)})
 
 	// The failovers and the release are independent steps, because a failover that Ceph refuses must not hold the volumes back.
 	result.Steps = []kit.Action{append(s.failOver(current.Addresses), release)}

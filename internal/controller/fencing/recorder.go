@@ -156,7 +156,7 @@ func (*Recorder) Plan(cl *cephv1.CephCluster, survey Survey) kit.Plan {
 		case !needed && saved.Object != nil:
 			steps = append(steps, kit.Delete{Object: saved.Object})
 		case needed:
-			cm := desired.configMap(cl)
+			cm := desired.configMap(cl, saved.Object)
 			old := cmp.Or(saved.Object, &corev1.ConfigMap{})
 			if !maps.Equal(cm.Data, old.Data) {
 				cm.ResourceVersion = old.ResourceVersion

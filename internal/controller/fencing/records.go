@@ -147,21 +147,21 @@ type stored[T any] struct {
 // recordName shortens a node's name to leave room for a prefix, because the name alone may be as long as a ConfigMap's name.
 func recordName(node string) string { return names.Fit("%s", node, 200) }
 
-func configMap[T any](cl *cephv1.CephCluster, at record.InConfigMap[T], label string, value T) *corev1.ConfigMap {
+func configMap[T any](cl *cephv1.CephCluster, at record.InConfigMap[T], label string, old *corev1.ConfigMap, value T) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		Name: at.Name(), Namespace: cl.Namespace,
 		Labels:          map[string]string{names.NodeRecordLabel: label},
 		OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)},
-		Data:            at.Data(value),
+		Data:            at.DataOver(old, value),
 	}
 }
 
-func (c nodeClients) configMap(cl *cephv1.CephCluster) *corev1.ConfigMap {
-	return configMap(cl, clientsRecord.Of(recordName(c.Node)), labelClients, c)
+func (c nodeClients) configMap(cl *cephv1.CephCluster, old *corev1.ConfigMap) *corev1.ConfigMap {
+	return configMap(cl, clientsRecord.Of(recordName(c.Node)), labelClients, old, c)
 }
 
-func (f fence) configMap(cl *cephv1.CephCluster) *corev1.ConfigMap {
-	return configMap(cl, fenceRecord.Of(recordName(f.Node)), labelFence, f)
+func (f fence) configMap(cl *cephv1.CephCluster, old *corev1.ConfigMap) *corev1.ConfigMap {
+	return configMap(cl, fenceRecord.Of(recordName(f.Node)), labelFence, old, f)
 }
 
 // nodeRecord is nodeClients or fence.

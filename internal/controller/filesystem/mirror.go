@@ -329,7 +329,7 @@ func (s *mirrorState) planChanges(filesystem *cephv1.CephFilesystem) kit.Plan {
 		plan.Do = mirrorRecord.Of(filesystem.Name).Update(s.records, next)
 	} else {
 		plan.Do = append(mirrorRecord.Of(filesystem.Name).Update(s.records, next.union(s.record)), kit.Each(plan.Do))
-		plan.Do = append(plan.Do, mirrorRecord.Of(filesystem.Name).Save(next))
+		plan.Do = append(plan.Do, mirrorRecord.Of(filesystem.Name).SaveOver(s.records, next))
 	}
 
 	if len(plan.Do) > 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/state"
 )
 
 // Prefix starts the key of every InCeph.
@@ -43,11 +44,21 @@ func (r InCeph[T]) Read(keys Keys) (value T, err error) {
 	if !r.In(keys) {
 		return value, nil
 	}
-	return decode[T]("config key "+string(r), []byte(keys[string(r)]))
+	return decode[T]("config key "+string(r), r.stored(keys))
 }
 
-// Save returns the change that stores the record.
-func (r InCeph[T]) Save(value T) ceph.Change { return config.SetKey(string(r), ascii(encode(value))) }
+// stored returns the record's JSON in its present form.
+func (r InCeph[T]) stored(keys Keys) []byte {
+	return state.Current().UpgradeCephRecord(string(r), []byte(keys[string(r)]))
+}
+
+// Save returns the change that stores a new record.
+func (r InCeph[T]) Save(value T) ceph.Change { return r.SaveOver(nil, value) }
+
+// SaveOver returns the change that replaces the record in keys, if there is one.
+func (r InCeph[T]) SaveOver(keys Keys, value T) ceph.Change {
+	return config.SetKey(string(r), ascii(Encode(r.stored(keys), value)))
+}
 
 // ascii replaces the non-ASCII characters in JSON with \u escapes, because `config-key dump` omits a value that has any.
 func ascii(data []byte) (escaped []byte) {
@@ -61,12 +72,12 @@ func ascii(data []byte) (escaped []byte) {
 	return escaped
 }
 
-// Update is Save, but returns no action if the record has this value.
+// Update is SaveOver, but returns no action if the record has this value.
 func (r InCeph[T]) Update(keys Keys, value T) []kit.Action {
-	if keys[string(r)] == string(ascii(encode(value))) {
+	if keys[string(r)] == string(ascii(Encode(r.stored(keys), value))) {
 		return nil
 	}
-	return []kit.Action{r.Save(value)}
+	return []kit.Action{r.SaveOver(keys, value)}
 }
 
 // Remove returns the change that removes the record.
@@ -110,32 +121,41 @@ func (e OmapEntry[T]) String() string {
 
 // Read returns the record, or the zero value if it, its object or its pool does not exist.
 func (e OmapEntry[T]) Read(ctx context.Context, objects ceph.Objects) (value T, err error) {
+	data, found, err := e.stored(ctx, objects)
+	if !found {
+		return value, err
+	}
+	return decode[T](e.String(), data)
+}
+
+// stored returns the record's JSON in its present form.
+func (e OmapEntry[T]) stored(ctx context.Context, objects ceph.Objects) (data []byte, found bool, _ error) {
 	omap, err := objects.Omap(ctx, e.Object)
 	if err != nil && !ceph.NotFound(err) {
-		return value, fmt.Errorf("reading %s: %w", e, err)
+		return nil, false, fmt.Errorf("reading %s: %w", e, err)
 	}
-	if data, found := omap[e.Key]; found {
-		return decode[T](e.String(), data)
-	}
-	return value, nil
+	data, found = omap[e.Key]
+	return state.Current().UpgradeCephRecord(e.Object.Name, data), found, nil
 }
 
 // Save returns the action that stores the record.
-func (e OmapEntry[T]) Save(value T) SetOmap {
-	return SetOmap{What: "setting " + e.String(), Object: e.Object, Key: e.Key, Value: string(encode(value))}
-}
+func (e OmapEntry[T]) Save(value T) SetOmap[T] { return SetOmap[T]{Entry: e, Value: value} }
 
-// SetOmap sets one omap key.
-type SetOmap struct {
-	What       string
-	Object     ceph.Object
-	Key, Value string
+// SetOmap sets one omap key, and keeps the fields that T does not have.
+type SetOmap[T any] struct {
+	Entry OmapEntry[T]
+	Value T
 }
 
 // String implements kit.Action.
-func (a SetOmap) String() string { return a.What }
+func (a SetOmap[T]) String() string { return "setting " + a.Entry.String() }
 
 // Do implements access.Action.
-func (a SetOmap) Do(ctx context.Context, c ceph.Commander) error {
-	return ceph.ObjectsOf(c).SetOmap(ctx, a.Object, map[string][]byte{a.Key: []byte(a.Value)})
+func (a SetOmap[T]) Do(ctx context.Context, c ceph.Commander) error {
+	objects := ceph.ObjectsOf(c)
+	stored, _, err := a.Entry.stored(ctx, objects)
+	if err != nil {
+		return err
+	}
+	return objects.SetOmap(ctx, a.Entry.Object, map[string][]byte{a.Entry.Key: Encode(stored, a.Value)})
 }

@@ -2,6 +2,7 @@ package record
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/base64"
@@ -36,9 +37,12 @@ func (r InSecret[T]) Read(ctx context.Context, from client.Reader, namespace str
 	return value, secret, err
 }
 
-// Data returns the data of the Secret.
-func (r InSecret[T]) Data(value T) map[string][]byte {
-	return map[string][]byte{DataKey: encode(value)}
+// Data returns the data of the Secret for a new record.
+func (r InSecret[T]) Data(value T) map[string][]byte { return r.DataOver(nil, value) }
+
+// DataOver returns the data that replaces that of stored, which is the result of Read.
+func (r InSecret[T]) DataOver(stored *corev1.Secret, value T) map[string][]byte {
+	return map[string][]byte{DataKey: Encode(cmp.Or(stored, &corev1.Secret{}).Data[DataKey], value)}
 }
 
 // InConfigMap is like InSecret, but uses a ConfigMap. Use it only for a record that reveals nothing about a secret.
@@ -66,9 +70,12 @@ func Decode[T any](cm *corev1.ConfigMap) (T, error) {
 	return decode[T]("ConfigMap "+cm.Name, unpack(cm.Data[DataKey]))
 }
 
-// Data returns the data of the ConfigMap.
-func (r InConfigMap[T]) Data(value T) map[string]string {
-	return map[string]string{DataKey: pack(encode(value))}
+// Data returns the data of the ConfigMap for a new record.
+func (r InConfigMap[T]) Data(value T) map[string]string { return r.DataOver(nil, value) }
+
+// DataOver returns the data that replaces that of stored, which is the result of Read.
+func (r InConfigMap[T]) DataOver(stored *corev1.ConfigMap, value T) map[string]string {
+	return map[string]string{DataKey: pack(Encode(unpack(cmp.Or(stored, &corev1.ConfigMap{}).Data[DataKey]), value))}
 }
 
 // A record that would not fit a ConfigMap is stored as packedPrefix and the base64 of its gzip form.

@@ -181,3 +181,47 @@ func TestInKubernetes(t *testing.T) {
 		check(value, cm == nil, err)
 	}
 }
+
+// A later release has added two fields to a record, and is rolled back.
+func TestFieldsOfALaterReleaseAreKept(t *testing.T) {
+	type nested struct {
+		Counts counts `json:"counts"`
+		Note   string `json:"note,omitempty"`
+	}
+	const later = `{"counts":{"a":1,"b":2,"c":9007199254740993},"note":"x","added":["é"]}`
+	const want = `{"counts":{"a":5,"b":2,"c":9007199254740993},"added":["é"]}`
+	next := nested{Counts: counts{5, 2}}
+	ctx := t.Context()
+	cluster := cephtest.Healthy(t, 3, 1)
+
+	const inCeph = InCeph[nested]("castellan/things")
+	must(t, inCeph.SaveOver(Keys{string(inCeph): later}, next).Do(ctx, cluster))
+	keys, err := ReadKeys(ctx, ceph.Recently(cluster))
+	must(t, err)
+	if again := inCeph.Update(keys, next); len(again) > 0 {
+		t.Errorf("Update with the saved value = %v, want no action", again)
+	}
+
+	entry := InOmap[nested]("things").At(".mgr", "", "a")
+	must(t, cluster.SetOmap(ctx, entry.Object, map[string][]byte{"a": []byte(later)}))
+	must(t, entry.Save(next).Do(ctx, cluster))
+	omap, err := cluster.Omap(ctx, entry.Object)
+	must(t, err)
+
+	for store, got := range map[string]string{
+		"config key": strings.ReplaceAll(keys[string(inCeph)], `\u00e9`, "é"),
+		"omap":       string(omap["a"]),
+		"Secret":     string(InSecret[nested]("s").DataOver(&corev1.Secret{Data: map[string][]byte{DataKey: []byte(later)}}, next)[DataKey]),
+		"ConfigMap":  InConfigMap[nested]("c").DataOver(&corev1.ConfigMap{Data: map[string]string{DataKey: later}}, next)[DataKey],
+	} {
+		if got != want {
+			t.Errorf("the %s has %s, want %s", store, got, want)
+		}
+	}
+
+	for _, stored := range []string{"", damaged, "[1]", `{"a":3,"b":4}`} {
+		if got := string(Encode([]byte(stored), counts{1, 2})); got != `{"a":1,"b":2}` {
+			t.Errorf("Encode over %q = %s, want only the value", stored, got)
+		}
+	}
+}

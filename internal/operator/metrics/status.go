@@ -233,8 +233,11 @@ const (
 // stateOf derives the label "state" from a resource's conditions. blocked means that someone has to act, and only that state
 // has a reason.
 func stateOf(obj kit.Object, conditions []cephv1.Condition) (state, reason string) {
-	if deletion := cephv1.FindCondition(conditions, names.ConditionDeletionIsBlocked); deletion != nil && deletion.Status == corev1.ConditionTrue {
-		return blocked, string(deletion.Reason)
+	// While the operator stands by, all other conditions are stale.
+	for _, blocker := range []cephv1.ConditionType{names.ConditionOperatorConflict, names.ConditionDeletionIsBlocked} {
+		if cephv1.IsConditionTrue(conditions, blocker) {
+			return blocked, string(cephv1.FindCondition(conditions, blocker).Reason)
+		}
 	}
 
 	readiness := cephv1.FindCondition(conditions, names.ConditionReady)

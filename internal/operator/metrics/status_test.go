@@ -46,6 +46,7 @@ func TestStates(t *testing.T) {
 		{conditions: "", wantState: progressing},
 		{conditions: "Ready/True/x", wantState: ready},
 		{conditions: "Ready/True/x DeletionIsBlocked/True/x", wantState: blocked},
+		{conditions: "Ready/True/x OperatorConflict/True/NewerState", wantState: blocked},
 		{conditions: "Ready/True/x MirroringReady/True/x", wantState: ready},
 		{conditions: "Ready/True/x MirroringReady/False/SyncFailed", wantState: blocked},
 		{conditions: "Ready/True/x CertificateExpiring/True/CertificateExpiresSoon", wantState: blocked},

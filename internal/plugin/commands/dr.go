@@ -40,6 +40,9 @@ func peerCmd(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if err := other.CheckState(ctx, otherTarget); err != nil {
+			return err
+		}
 
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()

@@ -92,13 +92,18 @@ func (c *connection) target() plugin.Target {
 // run is the body of a command that needs a client.
 type run func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error
 
-// runE returns a cobra RunE that opens the connection and calls do. It is for commands that print their own output; verb is for
-// those that return a result.
+// runE returns a cobra RunE that opens the connection, checks the version of the operator's state, and calls do. It is for commands
+// that print their own output; verb is for those that return a result.
 func (c *connection) runE(do run) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		p, target, err := c.open(cmd)
 		if err != nil {
 			return err
+		}
+		if !isReadOnly(cmd) {
+			if err := p.CheckState(cmd.Context(), target); err != nil {
+				return err
+			}
 		}
 		return do(cmd.Context(), p, target, args)
 	}

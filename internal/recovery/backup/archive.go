@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/state"
 )
 
 // Format is the version of the file that Write produces. It rises when an older reader would restore it wrongly.
@@ -44,6 +45,8 @@ type Archive struct {
 	OperatorNamespace string `json:"operatorNamespace"`
 	// CephVersion is the CephCluster's status.version.version.
 	CephVersion string `json:"cephVersion"`
+	// State has the version of the operator's state in Objects and ConfigKeys. A backup without it has version 1.
+	State state.Stamp `json:"state,omitzero"`
 
 	// Objects are as the API server returned them, with status, UID and owners, but without managed fields and
 	// resourceVersion. They are sorted by kind, namespace and name.
@@ -146,7 +149,7 @@ var (
 	ErrDamaged  = errors.New("the file is damaged or is not a backup")
 )
 
-// Read decrypts and checks a whole file.
+// Read decrypts and checks a whole file, and migrates its objects.
 func Read(r io.Reader, identities ...age.Identity) (*Archive, error) {
 	data, err := decrypt(r, maxSize, identities)
 	if err != nil {
@@ -173,6 +176,11 @@ func Read(r io.Reader, identities ...age.Identity) (*Archive, error) {
 			return nil, fmt.Errorf("the file was not written by Castellan: it holds %q %q", obj.GetKind(), obj.GetName())
 		}
 	}
+
+	if err := state.Current().CheckReadable(archive.State); err != nil {
+		return nil, fmt.Errorf("%w: upgrade the plugin and the operator", err)
+	}
+	archive.Objects = state.Current().UpgradeObjects(archive.Objects)
 	return archive, nil
 }
 

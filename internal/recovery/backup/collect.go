@@ -29,6 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/state"
 )
 
 // Source is the cluster to back up.
@@ -64,9 +65,15 @@ func Collect(ctx context.Context, source Source, now time.Time) (*Archive, error
 		}
 	}
 
+	stamp, err := state.Read(ctx, source.Live, source.OperatorNamespace)
+	if err != nil {
+		return nil, err
+	}
+
 	archive := &Archive{
 		Format: Format, Created: now.UTC(), Namespace: cluster.Namespace, Cluster: cluster.Name, OperatorNamespace: source.OperatorNamespace,
 		CephVersion: ptr.Deref(cluster.Status.CephVersion, cephv1.ClusterVersion{}).Version, Omitted: sets.List(c.omitted),
+		State: state.Stamp{Version: stamp.Version, Release: stamp.Release},
 	}
 	for _, id := range slices.SortedFunc(maps.Keys(c.objects), objectID.compare) {
 		archive.Objects = append(archive.Objects, c.objects[id])

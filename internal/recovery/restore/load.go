@@ -68,7 +68,7 @@ func (r *run) readState(ctx context.Context) (err error) {
 		return cli.Explain(err, "listing CephClusters")
 	}
 
-	r.record, _, err = recordMap.Read(ctx, r.Client, r.Namespace)
+	r.record, r.storedRecord, err = recordMap.Read(ctx, r.Client, r.Namespace)
 	if err != nil {
 		return cli.Explain(err, "reading the record of an earlier restore")
 	}

@@ -34,7 +34,7 @@ type restoreRecord struct {
 const recordMap = record.InConfigMap[restoreRecord](backup.RestoreRecordName)
 
 func (r *run) saveRecord(ctx context.Context) error {
-	return r.saveConfigMap(ctx, recordMap.Name(), recordMap.Data(r.record))
+	return r.saveConfigMap(ctx, recordMap.Name(), recordMap.DataOver(r.storedRecord, r.record))
 }
 
 // saveConfigMap creates a ConfigMap, or replaces its data.

@@ -102,7 +102,9 @@ type run struct {
 	identityFSID string
 	// unfinished is what a restore has yet to do, according to the annotations of that Secret.
 	unfinished identity.Restore
-	record     restoreRecord
+	// storedRecord is the ConfigMap from which record was read, or nil.
+	record       restoreRecord
+	storedRecord *corev1.ConfigMap
 
 	// undecided counts the volumes and buckets that keep this run from finishing the restore.
 	undecided int

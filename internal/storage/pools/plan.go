@@ -227,7 +227,7 @@ func (s State) update(desired Desired, have pool.Detail) (do []kit.Action) {
 	place := s.placement(desired, have)
 	changes, recordBefore, recordAfter := s.planSettings(desired, have)
 	if !recorded || old.Settled != place.settled || !maps.Equal(old.Settings, recordBefore) {
-		do = append(do, poolRecord.Of(desired.Name).Save(applied{PoolID: have.ID, Settings: recordBefore, Settled: place.settled}))
+		do = append(do, poolRecord.Of(desired.Name).SaveOver(s.Records, applied{PoolID: have.ID, Settings: recordBefore, Settled: place.settled}))
 	}
 
 	_, storedBytes := s.Stored(have.ID)
@@ -259,7 +259,7 @@ func (s State) update(desired Desired, have pool.Detail) (do []kit.Action) {
 
 	// This runs only if all changes have succeeded, so a failed change is tried again.
 	if !maps.Equal(recordBefore, recordAfter) {
-		do = append(do, poolRecord.Of(desired.Name).Save(applied{PoolID: have.ID, Settings: recordAfter, Settled: place.settled}))
+		do = append(do, poolRecord.Of(desired.Name).SaveOver(s.Records, applied{PoolID: have.ID, Settings: recordAfter, Settled: place.settled}))
 	}
 	return do
 }

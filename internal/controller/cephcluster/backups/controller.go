@@ -107,8 +107,9 @@ type Observed struct {
 	Target      target
 	// InsideCluster means that pods of this Kubernetes cluster serve Target.
 	InsideCluster bool
-	// Latest is zero if there has been no backup.
+	// Latest is zero, and its ConfigMap Stored is nil, if there has been no backup.
 	Latest latest
+	Stored *corev1.ConfigMap
 	// Sources holds the ConfigMap that Latest was read from, so that a plan from a stale read is not carried out.
 	Sources []kit.Object
 }
@@ -152,13 +153,12 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 
-	var stored *corev1.ConfigMap
-	observed.Latest, stored, err = latestRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace)
+	observed.Latest, observed.Stored, err = latestRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace)
 	if err != nil {
 		return Observed{}, err
 	}
-	if stored != nil {
-		observed.Sources = []kit.Object{&corev1.ConfigMap{ObjectMeta: stored.ObjectMeta}}
+	if observed.Stored != nil {
+		observed.Sources = []kit.Object{observed.Stored}
 	}
 
 	observed.Fingerprint, err = c.fingerprint(ctx, cluster, secret)
@@ -256,7 +256,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		upload{Target: observed.Target, Key: key, Previous: observed.Latest.Time},
 		kit.Apply{Object: &corev1.ConfigMap{
 			Namespace: cl.Namespace, Name: latestRecord.Name(), OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)},
-			Data: latestRecord.Data(next),
+			Data: latestRecord.DataOver(observed.Stored, next),
 		}},
 	}}
 }

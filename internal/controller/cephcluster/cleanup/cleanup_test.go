@@ -200,14 +200,14 @@ func TestListsAreStoredAndAdded(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 
-	readBack, readFSID, err := Read(t.Context(), configMapWith{data: want.Data(fsid)}, "ns")
+	readBack, readFSID, _, err := Read(t.Context(), configMapWith{data: want.Data(nil, fsid)}, "ns")
 	if err != nil || readFSID != fsid {
 		t.Fatalf("Read returns fsid %s and error %v, want %s", readFSID, err, fsid)
 	}
 	if diff := cmp.Diff(want, readBack); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if _, _, err := Read(t.Context(), configMapWith{}, "ns"); err == nil {
+	if _, _, _, err := Read(t.Context(), configMapWith{}, "ns"); err == nil {
 		t.Error("an empty ConfigMap is taken for an empty list")
 	}
 

@@ -279,28 +279,25 @@ func (hs Hosts) isPinnedTo(h Host, name string) bool {
 	return h.Volumes.Host == name || hs[h.Volumes.Host].Node == name
 }
 
-// Data encodes the hosts and fsid as ConfigMap data.
-func (hs Hosts) Data(fsid string) map[string]string {
+// Data encodes the hosts and fsid as ConfigMap data. stored is the ConfigMap that Read has returned, or nil.
+func (hs Hosts) Data(stored *corev1.ConfigMap, fsid string) map[string]string {
 	list := hostList{FSID: fsid}
 	for _, name := range hs.Names() {
 		list.Hosts = append(list.Hosts, hs[name])
 	}
-	return hostsRecord.Data(list)
+	return hostsRecord.DataOver(stored, list)
 }
 
-// Read returns what was stored with Data. The hosts are nil if the ConfigMap does not exist.
-func Read(ctx context.Context, from client.Reader, namespace string) (hs Hosts, fsid string, err error) {
+// Read returns what was stored with Data, and its ConfigMap. Both are nil if that does not exist.
+func Read(ctx context.Context, from client.Reader, namespace string) (hs Hosts, fsid string, _ *corev1.ConfigMap, _ error) {
 	list, cm, err := hostsRecord.Read(ctx, from, namespace)
-	if err != nil {
-		return nil, "", err
-	}
-	if cm == nil {
-		return nil, "", nil
+	if err != nil || cm == nil {
+		return nil, "", nil, err
 	}
 
 	hs = Hosts{}
 	for _, h := range list.Hosts {
 		hs.add(h)
 	}
-	return hs, list.FSID, nil
+	return hs, list.FSID, cm, nil
 }

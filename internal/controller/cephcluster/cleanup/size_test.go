@@ -33,7 +33,7 @@ func TestTenThousandOSDsFitTheRecord(t *testing.T) {
 			hosts.add(h)
 		}
 
-		cm := &corev1.ConfigMap{Namespace: "ns", Name: hostsRecord.Name(), Data: hosts.Data("fsid")}
+		cm := &corev1.ConfigMap{Namespace: "ns", Name: hostsRecord.Name(), Data: hosts.Data(nil, "fsid")}
 		for _, value := range cm.Data {
 			t.Log(len(value))
 			if len(value) > corev1.MaxSecretSize {
@@ -45,7 +45,7 @@ func TestTenThousandOSDsFitTheRecord(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, _, err := Read(t.Context(), store.Client(), "ns"); err != nil || !reflect.DeepEqual(got, hosts) {
+		if got, _, _, err := Read(t.Context(), store.Client(), "ns"); err != nil || !reflect.DeepEqual(got, hosts) {
 			t.Errorf("on PVCs %t: read %d of %d hosts: %v", onPVCs, len(got), len(hosts), err)
 		}
 	}

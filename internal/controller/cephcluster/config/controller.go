@@ -68,8 +68,9 @@ type Observed struct {
 	Problems []string
 	// Current holds the options in the mon config database.
 	Current []cephconfig.Option
-	// Record holds the options that the operator has set, and so may remove again.
+	// Record holds the options that the operator has set, and so may remove again. Stored is its Secret, or nil.
 	Record options.Record
+	Stored *corev1.Secret
 	// Sources holds the Secret that Record was read from, so that a plan from a stale read is not carried out.
 	Sources []kit.Object
 
@@ -142,13 +143,12 @@ func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster
 	observed.Desired = merge(want, nodeOptions)
 	observed.Problems = append(problems, nodeProblems...)
 
-	var stored *corev1.Secret
-	observed.Record, stored, err = OptionsRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace)
+	observed.Record, observed.Stored, err = OptionsRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace)
 	if err != nil {
 		return Observed{}, fmt.Errorf("reading the record of Ceph settings: %w", err)
 	}
-	if stored != nil {
-		observed.Sources = []kit.Object{&corev1.Secret{ObjectMeta: stored.ObjectMeta}}
+	if observed.Stored != nil {
+		observed.Sources = []kit.Object{observed.Stored}
 	}
 
 	observed.Current, err = cephconfig.Recent(ctx, cluster.Recent())
@@ -328,7 +328,7 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 	// The record is written before the options, so that a crash leaves no option that the operator has forgotten.
 	if !maps.Equal(change.Record, observed.Record) {
-		plan.Apply = append(plan.Apply, cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(change.Record)))
+		plan.Apply = append(plan.Apply, cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.DataOver(observed.Stored, change.Record)))
 		plan.Next = min(plan.Next, recheck)
 	}
 
@@ -362,7 +362,7 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if change.After != nil {
 		after := maps.Clone(change.Record) // keep the entries of the ratios
 		maps.Copy(after, change.After)
-		plan.Do = append(plan.Do, kit.Apply{Object: cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(after))})
+		plan.Do = append(plan.Do, kit.Apply{Object: cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.DataOver(observed.Stored, after))})
 	}
 
 	invalid := cephv1.Problem{Reason: "InvalidCephConfig", Severity: cephv1.Blocked, Remedy: advice.Do("correct or remove this setting")}

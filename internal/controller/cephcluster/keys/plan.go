@@ -91,7 +91,7 @@ func (p *planner) assemblePlan() {
 
 	record := &corev1.ConfigMap{
 		Namespace: p.cluster.Pods.Namespace, Name: cephx.RotationRecord.Name(), OwnerReferences: []metav1.OwnerReference{p.cluster.Pods.Owner},
-		Data: cephx.RotationRecord.Data(p.next),
+		Data: cephx.RotationRecord.DataOver(p.record, p.next),
 	}
 
 	// The record is created only once it has content, because its existence makes the operator compare all keyring Secrets with Ceph.

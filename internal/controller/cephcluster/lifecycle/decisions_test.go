@@ -49,7 +49,7 @@ type deletedCluster struct {
 func (f *deletedCluster) decide(t *testing.T) string {
 	var hostList *corev1.ConfigMap
 	if f.Hosts != nil {
-		hostList = &corev1.ConfigMap{Data: f.Hosts.Data(f.HostsFSID)}
+		hostList = &corev1.ConfigMap{Data: f.Hosts.Data(nil, f.HostsFSID)}
 		hostList.Name = identity.CleanupConfigMap
 	}
 

@@ -160,8 +160,8 @@ func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 	// The provider record is created before the provider has answered, because the kubectl plugin needs its label to explain a bad import.
 	var plan kit.Plan
-	if !imported.Recorded {
-		plan.Create = []kit.Object{providerRecord(observed.Cluster, access.ProviderMons{})}
+	if imported.Record == nil {
+		plan.Create = []kit.Object{providerRecord(observed.Cluster, nil, access.ProviderMons{})}
 	}
 	if imported.Problem != nil {
 		plan.Wait = imported.Problem
@@ -180,13 +180,13 @@ func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 }
 
 // providerRecord builds the ConfigMap that records the provider's mons as they were last read from its monmap.
-func providerRecord(cluster podspec.Cluster, mons access.ProviderMons) *corev1.ConfigMap {
+func providerRecord(cluster podspec.Cluster, stored *corev1.ConfigMap, mons access.ProviderMons) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		Namespace:       cluster.Namespace,
 		Name:            access.ProviderRecord.Name(),
 		Labels:          map[string]string{names.OperatorNamespaceLabel: cluster.OperatorNamespace},
 		OwnerReferences: []metav1.OwnerReference{cluster.Owner},
-		Data:            access.ProviderRecord.Data(mons),
+		Data:            access.ProviderRecord.DataOver(stored, mons),
 	}
 }
 
@@ -231,7 +231,7 @@ func followMons(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 
 	// The record comes first, because other controllers read it when the imported ConfigMap changes.
 	plan.Apply = []kit.Object{
-		providerRecord(observed.Cluster, followed),
+		providerRecord(observed.Cluster, observed.Stored.Import.Record, followed),
 		&corev1.ConfigMap{
 			Namespace: importedMap.Namespace, Name: importedMap.Name, ResourceVersion: importedMap.ResourceVersion,
 			Data: data,

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -55,7 +56,10 @@ func TestIdentityMismatchBlocksCleanup(t *testing.T) {
 			}
 			observed := Observed{
 				Cluster:  podspec.Cluster{Namespace: "rook-ceph", FSID: fsid, CephImage: "ceph"},
-				Deletion: &Deletion{HostsStored: c.inHostList != "", Stored: hosts, Found: hosts, StoredFSID: c.inHostList},
+				Deletion: &Deletion{Stored: hosts, Found: hosts, StoredFSID: c.inHostList},
+			}
+			if c.inHostList != "" {
+				observed.Deletion.StoredIn = &corev1.ConfigMap{}
 			}
 
 			plan := destroy(clusterThatRanWith(c.inStatus), observed)

@@ -60,10 +60,10 @@ type Deletion struct {
 	// Found are the hosts that hold data according to the objects that exist now.
 	Found cleanup.Hosts
 	// Stored is the host list that an earlier reconcile has saved in a ConfigMap, and StoredFSID the fsid saved with it.
-	// HostsStored reports whether that ConfigMap exists.
-	Stored      cleanup.Hosts
-	StoredFSID  string
-	HostsStored bool
+	// StoredIn is that ConfigMap, or nil.
+	Stored     cleanup.Hosts
+	StoredFSID string
+	StoredIn   *corev1.ConfigMap
 	// Workloads are the resources that run daemons; Daemons are their remaining pods.
 	Workloads []kit.Object
 	Daemons   []corev1.Pod
@@ -142,11 +142,10 @@ func (c *Controller) observeDestruction(ctx context.Context, cl *cephv1.CephClus
 	}
 	deletion.Nodes = nodes.Items
 
-	deletion.Stored, deletion.StoredFSID, err = cleanup.Read(ctx, c.Live, cl.Namespace)
+	deletion.Stored, deletion.StoredFSID, deletion.StoredIn, err = cleanup.Read(ctx, c.Live, cl.Namespace)
 	if err != nil {
 		return nil, fmt.Errorf("reading the hosts to clean: %w", err)
 	}
-	deletion.HostsStored = deletion.Stored != nil
 
 	// An imported identity has the provider's fsid, and the provider's disks must never be wiped.
 	if deletion.imported() {
@@ -461,8 +460,8 @@ func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			return refusal
 		}
 
-		data := hosts.Data(observed.Cluster.FSID)
-		persisted := deletion.HostsStored && maps.Equal(data, deletion.Stored.Data(deletion.StoredFSID))
+		data := hosts.Data(deletion.StoredIn, observed.Cluster.FSID)
+		persisted := deletion.StoredIn != nil && maps.Equal(data, deletion.Stored.Data(deletion.StoredIn, deletion.StoredFSID))
 		if !persisted {
 			plan := delayDeletion(kit.Wait{
 				Reason: "CleanupPreparing", For: time.Second,

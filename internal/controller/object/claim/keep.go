@@ -6,10 +6,8 @@ import (
 	"strconv"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
@@ -62,17 +60,6 @@ func classProblems(class *storagev1.StorageClass) (problems []string) {
 		problems = append(problems, fmt.Sprintf(format, names.KeepDeletedLimitAnnotation, class.Name, err))
 	}
 	return problems
-}
-
-// retainHeldBucket returns the action, if any is needed, that gives the policy Retain to a claim whose deletion an earlier
-// release had blocked, as after the deletion of its CRD. That release has told the user that the bucket stays, so the upgrade
-// must not start its expiry. This release never gives a claim that reason.
-func (s state) retainHeldBucket() []kit.Action {
-	held := meta.FindStatusCondition(s.claim.Status.Conditions, names.ConditionDeletionIsBlocked)
-	if s.desiredOB == nil || held == nil || held.Reason != kit.ReasonHasDependents {
-		return nil
-	}
-	return edit(s.storedOB, func(ob *objectBucket) { ob.Spec.ReclaimPolicy = new(corev1.PersistentVolumeReclaimRetain) })
 }
 
 // newRecord returns the record for the claim's bucket, which must exist.

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
+	migrations "github.com/castellan-storage/castellan/internal/state"
 	"github.com/castellan-storage/castellan/internal/storage/keptbuckets"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
@@ -251,13 +252,16 @@ func TestKeptBucketOfABucketOwner(t *testing.T) {
 // Release 0.1.0 held a claim that seemed to be deleted by accident, and its bucket, for as long as nobody decided.
 func TestBucketThatAnEarlierReleaseHeldDoesNotExpire(t *testing.T) {
 	obc := newClaim("app", "delete", "photos")
-	hold := objectstoretest.Do("the earlier release holds the claim", func(ctx context.Context, f *objectstoretest.Fixture) error {
+	hold := objectstoretest.Do("the earlier release holds the claim, and is upgraded", func(ctx context.Context, f *objectstoretest.Fixture) error {
 		held := &bucketClaim{}
 		if err := f.Client.Get(ctx, client.ObjectKeyFromObject(obc), held); err != nil {
 			return err
 		}
 		meta.SetStatusCondition(&held.Status.Conditions, metav1.Condition{Type: deletion, Status: metav1.ConditionTrue, Reason: kit.ReasonHasDependents})
-		return f.Client.Status().Update(ctx, held)
+		if err := f.Client.Status().Update(ctx, held); err != nil {
+			return err
+		}
+		return migrations.Current().Migrate(ctx, migrations.Operator{Client: f.Client, Namespace: childtest.Namespace})
 	})
 
 	for _, reachable := range []bool{true, false} {

@@ -87,10 +87,6 @@ func (s *state) readUserBuckets(ctx context.Context, store *objectstore.Store) (
 
 // Teardown implements kit.Controller.
 func (*controller) Teardown(_ *bucketClaim, observed state) kit.Plan {
-	// This step comes before any error, because the report of an error would replace the condition that it rests on.
-	if retain := observed.retainHeldBucket(); len(retain) > 0 {
-		return kit.Plan{Do: retain}
-	}
 	if observed.err != nil {
 		return kit.Plan{Err: observed.err}
 	}

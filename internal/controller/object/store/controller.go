@@ -99,8 +99,9 @@ type state struct {
 	storage
 	// membership is empty unless the store has spec.zone.
 	membership
-	// record is the content of the store's record Secret.
-	record applied
+	// record is the content of recordSecret, which may be nil.
+	record       applied
+	recordSecret *corev1.Secret
 	// connection is the published connection, with which other controllers reach the gateways. Config.Connection has only the
 	// parts that come from the user's Secrets.
 	connection objectstore.Connection
@@ -155,7 +156,7 @@ const realmChanging = "changing"
 
 // save returns the action that writes the store's record Secret.
 func (s state) save(r applied) kit.Action {
-	return kit.Apply{Object: s.Secret(storeRecord.Of(s.Store.Name).Name(), storeRecord.Data(r))}
+	return kit.Apply{Object: s.Secret(storeRecord.Of(s.Store.Name).Name(), storeRecord.DataOver(s.recordSecret, r))}
 }
 
 func (s state) deleting() bool { return !s.Store.DeletionTimestamp.IsZero() }
@@ -268,7 +269,7 @@ func (c *controller) observeObjects(ctx context.Context, observed *state) (err e
 	}
 	observed.connection = objectstore.ParseConnection(connection.Data)
 
-	observed.record, _, err = storeRecord.Of(observed.Store.Name).Read(ctx, c.reader.Live, observed.Store.Namespace)
+	observed.record, observed.recordSecret, err = storeRecord.Of(observed.Store.Name).Read(ctx, c.reader.Live, observed.Store.Namespace)
 	return err
 }
 

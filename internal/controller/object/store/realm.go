@@ -86,7 +86,7 @@ func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectR
 		if err != nil {
 			return observed, err
 		}
-		if stored && progress.Site.Realm == realm.Name {
+		if stored != nil && progress.Site.Realm == realm.Name {
 			observed.joinedZones = append(observed.joinedZones, realm.Namespace+"/"+observed.zones[i].Name)
 		}
 	}

@@ -76,17 +76,17 @@ const (
 	zoneLeaving = "leaving"
 )
 
-// readZoneRecord returns the zone's record, and whether it was stored. If it was not, the result has only the site that the
+// readZoneRecord returns the zone's record, and its ConfigMap. If that is nil, the result has only the site that the
 // spec names, whose realm is empty if the CephObjectZoneGroup does not exist.
-func readZoneRecord(ctx context.Context, from access.Reader, zone *cephv1.CephObjectZone) (progress zoneProgress, stored bool, err error) {
+func readZoneRecord(ctx context.Context, from access.Reader, zone *cephv1.CephObjectZone) (zoneProgress, *corev1.ConfigMap, error) {
 	progress, configMap, err := zoneRecord.Of(zone.Name).Read(ctx, from.Live, zone.Namespace)
 	if err != nil {
-		return progress, false, err
+		return progress, nil, err
 	}
 
 	// The record of an earlier resource of this name remains if its finalizer was removed by hand.
 	if configMap != nil && progress.UID == zone.UID {
-		return progress, true, nil
+		return progress, configMap, nil
 	}
 
 	progress = zoneProgress{Site: rgw.Site{Group: zone.Spec.ZoneGroup, Zone: zone.Name}}
@@ -94,7 +94,7 @@ func readZoneRecord(ctx context.Context, from access.Reader, zone *cephv1.CephOb
 	if group != nil {
 		progress.Site.Realm = group.Spec.Realm
 	}
-	return progress, false, err
+	return progress, nil, err
 }
 
 // zoneState is the observed state of a zone.
@@ -103,9 +103,10 @@ type zoneState struct {
 	// zone is the resource. The zone in Ceph is storage.realm.Zone.
 	zone   *cephv1.CephObjectZone
 	owners []metav1.OwnerReference
-	// record and recorded are the results of readZoneRecord: recorded is false until the ConfigMap has been written.
-	record   zoneProgress
-	recorded bool
+	// record and recordMap are the results of readZoneRecord. recorded is false until that ConfigMap has been written.
+	record    zoneProgress
+	recordMap *corev1.ConfigMap
+	recorded  bool
 	// parent is the zone's CephObjectRealm, or nil.
 	parent *cephv1.CephObjectRealm
 	link   link
@@ -157,7 +158,7 @@ func (s zoneState) recordObject(progress zoneProgress) *corev1.ConfigMap {
 	progress.UID = s.zone.UID
 	return &corev1.ConfigMap{
 		Namespace: s.zone.Namespace, Name: zoneRecord.Of(s.zone.Name).Name(), OwnerReferences: s.owners,
-		Data: zoneRecord.Data(progress),
+		Data: zoneRecord.DataOver(s.recordMap, progress),
 	}
 }
 
@@ -184,7 +185,8 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	observed.owners = podspec.ChildOwners("CephObjectZone", zone)
 	observed.now = kit.Now(ctx)
 
-	observed.record, observed.recorded, err = readZoneRecord(ctx, c.reader, zone)
+	observed.record, observed.recordMap, err = readZoneRecord(ctx, c.reader, zone)
+	observed.recorded = observed.recordMap != nil
 	if err != nil {
 		return observed, err
 	}
@@ -337,7 +339,7 @@ func (c *zoneController) awaitFirstZone(ctx context.Context, observed *zoneState
 			return nil, err
 		}
 
-		if progress.Site.Realm == observed.site.Realm && other.Name != observed.zone.Name && child.Precedes(other, observed.zone, stored, false) {
+		if progress.Site.Realm == observed.site.Realm && other.Name != observed.zone.Name && child.Precedes(other, observed.zone, stored != nil, false) {
 			return &kit.Wait{Reason: ReasonZoneNotReady, Message: "waiting for CephObjectZone " + other.Name + " to become the master zone", For: retry}, nil
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"io"
 	"time"
@@ -20,6 +19,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -262,10 +262,7 @@ func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.A
 	}
 
 	// The record and the keys in the Secret change in one write, so that a crash cannot separate them.
-	update.secret.Data[osdkey.RecordField], err = json.Marshal(update.record)
-	if err != nil {
-		return err
-	}
+	update.secret.Data[osdkey.RecordField] = record.Encode(update.secret.Data[osdkey.RecordField], update.record)
 
 	patch := kit.Patch{To: update.secret}
 	if found {

@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	runner "github.com/castellan-storage/castellan/internal/kit/jobs"
+	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -146,12 +147,18 @@ func patch(edit func(*builder)) effect {
 func save(edit func(*builder)) effect {
 	return patch(func(b *builder) {
 		edit(b)
-		b.annotate(names.ReplacementStateAnnotation, b.toSave.Encode())
+		b.saveIn(names.ReplacementStateAnnotation)
 	})
 }
 
 func (b *builder) annotate(annotation, value string) {
 	metav1.SetMetaDataAnnotation(&b.patched.ObjectMeta, annotation, value)
+}
+
+// saveIn stores b.toSave in an annotation, with the fields that a later release has added to the observed state.
+func (b *builder) saveIn(annotation string) {
+	stored := b.observed.Deployment.Annotations
+	b.annotate(annotation, string(record.Encode([]byte(cmp.Or(stored[names.ReplacementStateAnnotation], stored[names.ReplacedAnnotation])), b.toSave)))
 }
 
 func (b *builder) removeAnnotations(annotations ...string) {
@@ -206,7 +213,7 @@ func dropConsent(b *builder) {
 
 	if b.Saved != nil {
 		b.toSave.Consented = nil
-		b.annotate(names.ReplacementStateAnnotation, b.toSave.Encode())
+		b.saveIn(names.ReplacementStateAnnotation)
 	}
 }
 
@@ -392,7 +399,7 @@ func handover(b *builder) {
 		names.MigrateAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation, names.ReplaceSeenDownAnnotation)
 
 	b.toSave.Replaced = b.UUID
-	b.annotate(names.ReplacedAnnotation, b.toSave.Encode())
+	b.saveIn(names.ReplacedAnnotation)
 
 	// The osd controller rebuilds a Deployment whose recorded uuid differs from the OSD's, so the
 	// old record must be present.
@@ -409,7 +416,7 @@ func handover(b *builder) {
 func recordWeight(b *builder) {
 	last := ptr.Deref(b.toSave.Trial, plan.WeightTrial{})
 	b.toSave.Trial = &plan.WeightTrial{Weight: b.UntriedWeight, Since: b.observed.Now.UTC(), Lowered: b.UntriedWeight < last.Weight}
-	b.annotate(names.ReplacedAnnotation, b.toSave.Encode())
+	b.saveIn(names.ReplacedAnnotation)
 }
 
 // complete removes the last trace of the replacement. Its event says whether the OSD is on a new disk or on its own.

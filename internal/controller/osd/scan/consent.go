@@ -142,7 +142,9 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Data: AdoptionRecord.Data(next),
 		}}
 	} else if changed {
-		plan.Do = []kit.Action{kit.Edit("recording the disks that need consent", stored, func(cm *corev1.ConfigMap) { cm.Data = AdoptionRecord.Data(next) })}
+		plan.Do = []kit.Action{kit.Edit("recording the disks that need consent", stored, func(cm *corev1.ConfigMap) {
+			cm.Data = AdoptionRecord.DataOver(stored, next)
+		})}
 	}
 	return plan
 }
