@@ -112,6 +112,15 @@ soak: qualify-deps ## search: overlapping faults on real Ceph under block, file 
 		CASTELLAN_SOAK=$(MINUTES)m CASTELLAN_E2E_SEED=$$seed \
 		RERUN=1 TIMEOUT=$$(($(MINUTES) + 45))m NOTE="MINUTES=$(MINUTES) SEED=$$seed" $(QUALIFY) soak
 
+UPGRADE_TEST_helm     := TestSelfUpgrade
+UPGRADE_TEST_template := TestSelfUpgradeFromTemplates
+UPGRADE_TEST_flux     := TestSelfUpgradeWithFlux
+INSTALL ?= helm
+.PHONY: test-upgrade
+test-upgrade: ## upgrade from the commit FROM (the first release) under writes, go back, and restore (INSTALL=helm, template or flux; KEEP=1)
+	@test -n "$(UPGRADE_TEST_$(INSTALL))" || { echo "set INSTALL to helm, template or flux"; exit 2; }
+	@CASTELLAN_E2E_PREVIOUS=$(FROM) $(MAKE) -s qualify RERUN=1 TESTS=$(UPGRADE_TEST_$(INSTALL))
+
 .PHONY: test-switch
 test-switch: ## migrate from a real Rook, operate the cluster and go back (ROOK_IMAGE, CSI_OPERATOR_IMAGE, ROOK_CHARTS, CSI_IMAGE, KEEP=1)
 	@hack/test-switch $(TOOLS)/gotestsum

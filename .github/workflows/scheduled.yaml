@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [1, 2, 3, 4, 5, 6, 7, 8] # those of hack/suites.txt
+        shard: [1, 2, 3, 4, 5, 6, 7, 8, 9] # those of hack/suites.txt
     uses: ./.github/workflows/run.yaml
     with:
       name: shard-${{ matrix.shard }}

@@ -41,7 +41,7 @@ const (
 	// envAttach, if set, uses the running lab named by CASTELLAN_LAB_NAME as it is: its operator is
 	// neither replaced nor restarted, and Ceph need not be healthy.
 	envAttach = "CASTELLAN_E2E_ATTACH"
-	// envPrevious names the commit that TestOperatorUpdate updates from (default: HEAD^).
+	// envPrevious names the commit that TestSelfUpgrade upgrades from (default: firstRelease).
 	envPrevious = "CASTELLAN_E2E_PREVIOUS"
 	// envSeed sets the random seed to reproduce an earlier run.
 	envSeed = "CASTELLAN_E2E_SEED"

@@ -361,6 +361,7 @@ func (c *cluster) nothingLeft(t testing.TB, kept ...string) {
 	users := map[string]bool{
 		"configmaps/rook-ceph-operator-config": true, "configmaps/rook-config-override": true, "configmaps/kube-root-ca.crt": true,
 		"deployments/rook-ceph-operator": true, "deployments/rook-ceph-tools": true, "services/rook-ceph-operator-metrics": true,
+		"configmaps/castellan-state": true,
 	}
 	for _, name := range kept {
 		users[name] = true
