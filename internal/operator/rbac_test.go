@@ -158,8 +158,10 @@ func TestDeployedRBAC(t *testing.T) {
 	})
 	stop()
 
+	// The first manager only migrates the state.
 	logged := log.String()
-	if strings.Contains(strings.Replace(logged, "restarting the manager: "+errMigrated.Error(), "", 1), "restarting the manager") {
+	_, afterMigration, _ := strings.Cut(logged, errMigrated.Error())
+	if strings.Contains(afterMigration, "restarting the manager") {
 		t.Error("the operator restarted for the same namespaces")
 	}
 	for line := range strings.SplitSeq(logged, "\n") {
@@ -168,7 +170,7 @@ func TestDeployedRBAC(t *testing.T) {
 		}
 	}
 	for _, want := range []string{`"key":"NO_SUCH_KEY"`, `"key":"ROOK_ENFORCE_HOST_NETWORK"`, "Secrets cannot be read cluster-wide"} {
-		if n := strings.Count(logged, want); n != 1 {
+		if n := strings.Count(afterMigration, want); n != 1 {
 			t.Errorf("%s is in the log %d times, want once", want, n)
 		}
 	}
