@@ -68,6 +68,7 @@ nav:
           - guides/block-storage.md
           - guides/file-storage.md
           - guides/undelete.md
+          - guides/volume-swap.md
           - guides/volume-backups.md
           - guides/volume-usage.md
           - guides/reclaim-space.md
@@ -166,6 +167,7 @@ nav:
           - reference/migration.md
           - reference/csi-takeover.md
           - reference/rook-manifests.md
+          - reference/rook-tools.md
       - API:
           - ceph.rook.io: reference/ceph.md
           - csi.ceph.io: reference/csi.md

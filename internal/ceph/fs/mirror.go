@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // MirrorModule is the mgr module behind Mirror.
@@ -67,7 +68,7 @@ type Token struct {
 // ParseToken decodes a bootstrap token, which is base64-encoded JSON. The error never quotes it.
 func ParseToken(text []byte) (token Token, err error) {
 	invalid := errors.New("not a CephFS bootstrap token")
-	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text)))
+	raw, err := base64.StdEncoding.DecodeString(usertext.Trimmed(text))
 	if err != nil {
 		return Token{}, invalid
 	}
@@ -124,7 +125,7 @@ func (m Mirror) Directories(ctx context.Context, c ceph.Commander) ([]string, er
 // them, which the mgr creates before it enables mirroring. The result is sorted.
 func StoredDirectories(ctx context.Context, objects ceph.Objects, metadataPool string) ([]string, error) {
 	omap, err := objects.Omap(ctx, ceph.Object{Pool: metadataPool, Name: "cephfs_mirror"})
-	if err != nil && !ceph.NotFound(err) {
+	if ceph.IgnoreNotFound(err) != nil {
 		return nil, err
 	}
 

@@ -1,6 +1,7 @@
 package mgr
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -27,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/usertext"
 )
 
 // PasswordSecret holds the dashboard admin password.
@@ -191,7 +193,7 @@ func (c *Controller) observeDashboard(ctx context.Context, cl *cephv1.CephCluste
 	case err == nil && user.Name != "":
 		state.User = true
 		state.PasswordMatches = c.passwords.matches(cl.Namespace, user.Hash, state.Password)
-	case err != nil && !ceph.NotFound(err):
+	case ceph.IgnoreNotFound(err) != nil:
 		state.PasswordMatches = true // unknown, so change nothing
 	}
 
@@ -225,14 +227,9 @@ func (c *Controller) readOrGeneratePassword(ctx context.Context, cl *cephv1.Ceph
 		return nil
 	}
 
-	random := c.Random
-	if random == nil {
-		random = rand.Reader
-	}
-
 	// The password is 24 random characters. Its suffix adds a symbol, an uppercase letter and a digit.
 	entropy := make([]byte, 15)
-	if _, err := io.ReadFull(random, entropy); err != nil {
+	if _, err := io.ReadFull(cmp.Or(c.Random, rand.Reader), entropy); err != nil {
 		return fmt.Errorf("generating the dashboard password: %w", err)
 	}
 	state.NewPassword = ceph.NewSecret(strings.ToLower(base32.StdEncoding.EncodeToString(entropy)) + "-A1")
@@ -247,7 +244,7 @@ func readPassword(ctx context.Context, from client.Reader, namespace string) (pa
 		return ceph.Secret{}, false, fmt.Errorf("reading the dashboard's password: %w", err)
 	}
 
-	text := strings.TrimRight(string(secret.Data["password"]), "\r\n")
+	text := strings.TrimRight(string(usertext.Decode(secret.Data["password"])), "\r\n")
 	if strings.TrimSpace(text) != "" {
 		password = ceph.NewSecret(text)
 	}
