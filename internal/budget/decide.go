@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -82,11 +84,8 @@ func (s *State) decide(request Request, okToStop *cephosd.StopAnswer) *kit.Wait 
 
 // question sorts the daemons by their relation to a request.
 func (s *State) question(request Request) question {
-	asked := map[string]bool{}
-	for _, name := range request.Daemons {
-		asked[name] = true
-	}
-	q := question{State: s, Request: request, asked: where(s.daemons, func(d daemon) bool { return asked[d.name] })}
+	asked := sets.New(request.Daemons...)
+	q := question{State: s, Request: request, asked: where(s.daemons, func(d daemon) bool { return asked.Has(d.name) })}
 
 	// A request is for one failure domain, so its first daemon names that domain. Only a drained node can span several domains.
 	domains := domainsOf(q.asked[:min(len(q.asked), 1)])

@@ -260,7 +260,7 @@ func (f *facts) decide(ctx context.Context) string {
 		return fmt.Sprintf("%v, failed: %t | ", allowed, err != nil)
 	case "Grants":
 		g, err := b.Grants(ctx)
-		return fmt.Sprintf("%v, %d to save, failed: %t | ", g.Holders(), len(b.Save(g)), err != nil)
+		return fmt.Sprintf("%v, %d to save, failed: %t | ", g.Holders(), len(b.DesiredLedger(g)), err != nil)
 	}
 
 	answer, err := map[names.DaemonType]func() (Answer, error){

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	policyv1 "k8s.io/api/policy/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -186,22 +185,27 @@ func (s *State) osdsOfDrainedNode(down sets.Set[string]) []daemon {
 // node's failure domains, so that the nodes of a zone can be drained together, and then only for the node's own OSDs.
 func (s *State) askForDrain(ctx context.Context, onNode []daemon) (granted []daemon, refusal *kit.Wait) {
 	wholeDomains := s.question(Request{Daemons: namesOf(onNode), eviction: true}).sameDomain
-	choices := [][]daemon{wholeDomains}
-	if len(wholeDomains) > len(onNode) {
-		choices = append(choices, onNode)
+	node := onNode[0].cordonedNode
+
+	granted, refusal = s.askToEvict(ctx, node, wholeDomains)
+	if refusal == nil || refusal.Reason == ReasonCheckFailed || len(wholeDomains) == len(onNode) {
+		return granted, refusal
 	}
 
-	for _, osds := range choices {
-		var err error
-		refusal, err = s.refusal(ctx, Request{Daemons: namesOf(osds), eviction: true})
-		if err != nil {
-			return nil, Unanswered("the OSDs of node "+onNode[0].cordonedNode, err)
-		}
-		if refusal == nil {
-			return osds, nil
-		}
+	return s.askToEvict(ctx, node, onNode)
+}
+
+// askToEvict returns osds if they may all be evicted for the drain of a node, and otherwise the refusal.
+func (s *State) askToEvict(ctx context.Context, node string, osds []daemon) ([]daemon, *kit.Wait) {
+	refusal, err := s.refusal(ctx, Request{Daemons: namesOf(osds), eviction: true})
+	if err != nil {
+		return nil, Unanswered("the OSDs of node "+node, err)
 	}
-	return nil, refusal
+	if refusal != nil {
+		return nil, refusal
+	}
+
+	return osds, nil
 }
 
 // waitingNodes returns the cordoned nodes on which any of these OSDs runs.
@@ -243,7 +247,7 @@ func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 	}
 
 	for _, d := range state.deployments {
-		if !kube.RolledOut(d) || !state.pdbSelector.Matches(labels.Set(d.Spec.Template.Labels)) {
+		if !kube.RolledOut(d) || state.exempts(d) {
 			return kit.Plan{}, false
 		}
 	}

@@ -123,8 +123,8 @@ func (g Grants) Holders() []string {
 	return list
 }
 
-// Save returns the Ledger to apply, or nothing if there has never been a grant.
-func (b Budget) Save(grants Grants) []kit.Object {
+// DesiredLedger returns the Ledger to apply, or nothing if there has never been a grant.
+func (b Budget) DesiredLedger(grants Grants) []kit.Object {
 	if grants.version == kube.Absent && len(grants.byDaemon) == 0 {
 		return nil
 	}
@@ -155,9 +155,9 @@ func (s *State) claim(request Request) []kit.Object {
 		}
 	}
 
-	claim := s.budget.Save(grants)
+	writes := s.budget.DesiredLedger(grants)
 	if s.pdb == nil {
-		return claim
+		return writes
 	}
 
 	// A daemon that this request scales down is left out of the PDB in the same write. See needsNoPDB for why.
@@ -170,5 +170,5 @@ func (s *State) claim(request Request) []kit.Object {
 	// The annotation forces a write even if the PDB is closed already, so that a concurrent eviction or claim causes a conflict.
 	metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.DisruptionGrantAnnotation,
 		fmt.Sprintf("%s (%s) at %s", request.Holder, kit.Few(request.Daemons), now.Format(time.RFC3339Nano)))
-	return append(claim, pdb)
+	return append(writes, pdb)
 }

@@ -94,7 +94,7 @@ func (s *State) pdbCountInDoubt() bool {
 
 	var ready int32
 	for _, d := range s.deployments {
-		if kube.RolledOut(d) && s.pdbSelector.Matches(labels.Set(d.Spec.Template.Labels)) {
+		if kube.RolledOut(d) && !s.exempts(d) {
 			ready++
 		}
 	}

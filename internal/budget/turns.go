@@ -117,15 +117,7 @@ func (s *State) offer(ctx context.Context) (offered []daemon, refusal *kit.Wait)
 
 // askForNode returns the OSDs of a cordoned node if they may all be evicted, and otherwise the refusal.
 func (s *State) askForNode(ctx context.Context, node string) ([]daemon, *kit.Wait) {
-	osds := where(s.daemons, func(d daemon) bool { return d.cordonedNode == node })
-	refusal, err := s.refusal(ctx, Request{Daemons: namesOf(osds), eviction: true})
-	if err != nil {
-		return nil, Unanswered("the OSDs of node "+node, err)
-	}
-	if refusal != nil {
-		return nil, refusal
-	}
-	return osds, nil
+	return s.askToEvict(ctx, node, where(s.daemons, func(d daemon) bool { return d.cordonedNode == node }))
 }
 
 // drainsGoFirst refuses while cordoned nodes have their turn, or are about to get one that is overdue. A rollout

@@ -135,7 +135,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 	observed.Holders = grants.Holders()
-	observed.Ledger = clusterBudget.Save(grants)
+	observed.Ledger = clusterBudget.DesiredLedger(grants)
 
 	if err := c.readPDBsAndDrain(ctx, cl, &observed); err != nil {
 		return Observed{}, err
