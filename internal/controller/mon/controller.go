@@ -17,6 +17,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -177,10 +178,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		Namespace: cl.Namespace, Now: observed.Now, List: observed.Stored.List, Mons: map[string]plan.Mon{}, External: cl.Spec.Mon.ExternalMonIDs,
 		Spec: planSpec(cl, cluster.Settings, observed.Cluster.HostNetwork), Paused: rollout.Paused(cl),
 	}
-	if observed.Version != "" {
-		// The endpoints record this version before any mon runs it.
-		observed.State.List.CephVersion = observed.Version
-	}
+
+	// The endpoints record the accepted version before any mon runs it.
+	observed.State.List.CephVersion = cmp.Or(observed.Version, observed.State.List.CephVersion)
 
 	// Evidence that the cluster has run keeps the planner from bootstrapping new mons with empty stores.
 	if cephStatus := cl.Status.CephStatus; cephStatus != nil && cephStatus.FSID != "" {
@@ -283,12 +283,8 @@ func planSpec(cl *cephv1.CephCluster, operator settings.Settings, hostNetwork bo
 
 	// Package unhandled reports an invalid timeout.
 	desired.OutTimeout, _ = health.EffectiveTimeout(cephv1.DefaultMonOutTimeout)
-	if operator.MonOutTimeout != nil {
-		desired.OutTimeout = *operator.MonOutTimeout
-	}
-	if operator.MonCheckInterval != nil {
-		desired.CheckInterval = *operator.MonCheckInterval
-	}
+	desired.OutTimeout = ptr.Deref(operator.MonOutTimeout, desired.OutTimeout)
+	desired.CheckInterval = ptr.Deref(operator.MonCheckInterval, desired.CheckInterval)
 
 	if health.Disabled {
 		desired.OutTimeout = 0

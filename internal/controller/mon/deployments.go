@@ -8,6 +8,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -59,7 +60,7 @@ func (c *Controller) readDeployments(ctx context.Context, cl *cephv1.CephCluster
 			m.Deployed = true
 			m.Created = deployment.CreationTimestamp.Time
 			m.Skipped = m.Skipped || kube.Skipped(deployment)
-			m.Stopped = deployment.Spec.Replicas != nil && *deployment.Spec.Replicas == 0
+			m.Stopped = ptr.Deref(deployment.Spec.Replicas, 1) == 0
 			m.MoveRequested = deployment.Annotations[names.MoveMonAnnotation] == "true"
 			m.SharedNode = deployment.Spec.Template.Spec.NodeName
 			m.Leaving = deployment.Annotations[names.MonRemovingAnnotation] != ""
@@ -76,12 +77,7 @@ const maxClockSkew = time.Minute
 // annotationTime parses a timestamp annotation. An invalid or future time is treated as unset and
 // gets rewritten, so it can delay a failover but never hasten or prevent it.
 func annotationTime(deployment *appsv1.Deployment, annotation string, now time.Time) time.Time {
-	value := deployment.Annotations[annotation]
-	if value == "" {
-		return time.Time{}
-	}
-
-	parsed, err := time.Parse(time.RFC3339, value)
+	parsed, err := time.Parse(time.RFC3339, deployment.Annotations[annotation])
 	if err != nil || parsed.After(now.Add(maxClockSkew)) {
 		return time.Time{}
 	}

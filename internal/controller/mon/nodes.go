@@ -168,11 +168,8 @@ func isPinnedToHost(d *appsv1.Deployment, hostLabel string) bool {
 // taints and addresses. It filters out routine kubelet status updates.
 func nodeChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, okBefore := e.ObjectOld.(*corev1.Node)
-		after, okAfter := e.ObjectNew.(*corev1.Node)
-		if !okBefore || !okAfter {
-			return true
-		}
+		before := e.ObjectOld.(*corev1.Node)
+		after := e.ObjectNew.(*corev1.Node)
 
 		usabilityChanged := kube.NodeReady(before) != kube.NodeReady(after) || before.Spec.Unschedulable != after.Spec.Unschedulable
 		placementChanged := !maps.Equal(before.Labels, after.Labels) || len(before.Spec.Taints) != len(after.Spec.Taints)

@@ -139,23 +139,15 @@ func scheduledAt(pod *corev1.Pod) time.Time {
 }
 
 func podReady(pod *corev1.Pod) bool {
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodReady {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
+	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue })
 }
 
 // podChanged matches changes to a mon or canary pod's scheduling, readiness, store errors, labels,
 // annotations and deletion. It filters out other startup progress.
 func podChanged() predicate.Predicate {
 	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, okBefore := e.ObjectOld.(*corev1.Pod)
-		after, okAfter := e.ObjectNew.(*corev1.Pod)
-		if !okBefore || !okAfter {
-			return true
-		}
+		before := e.ObjectOld.(*corev1.Pod)
+		after := e.ObjectNew.(*corev1.Pod)
 
 		schedulingChanged := before.Spec.NodeName != after.Spec.NodeName || kube.Unschedulable(before) != kube.Unschedulable(after)
 		storeChanged := spec.StoreGone(before) != spec.StoreGone(after) || storeForeign(before) != storeForeign(after)

@@ -507,12 +507,9 @@ func Claim(cluster podspec.Cluster, mon Mon) *corev1.PersistentVolumeClaim {
 	pvc.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "PersistentVolumeClaim"}
 
 	// The operator's labels win over the template's.
-	labels := podspec.Labels(cluster, Daemon(cluster, mon))
-	for key, value := range pvc.Labels {
-		if _, ours := labels[key]; !ours {
-			labels[key] = value
-		}
-	}
+	labels := map[string]string{}
+	maps.Copy(labels, pvc.Labels)
+	maps.Copy(labels, podspec.Labels(cluster, Daemon(cluster, mon)))
 	pvc.ObjectMeta = metav1.ObjectMeta{
 		Name: Name(mon.ID), Namespace: cluster.Namespace, Labels: labels, Annotations: pvc.Annotations,
 	}

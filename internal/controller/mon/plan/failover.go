@@ -32,19 +32,17 @@ func replaceMon(state State) (Action, bool) {
 // nextToReplace returns the mon to replace next, if there is one. Failed mons come before mons that have to move. Of several
 // failed mons, the mon that has been out of quorum the longest is first.
 func (s State) nextToReplace() (string, bool) {
-	chosen := ""
 	ids := slices.DeleteFunc(s.List.IDs(), func(id string) bool { return !s.overdue(id) || s.failoverHold(id) != "" })
+
+	if len(ids) == 0 {
+		toMove := s.nextToMove()
+		return toMove, toMove != ""
+	}
 
 	// In a stretch cluster, a replacement that has begun is finished before another zone's starts, and a zone without a free
 	// node does not delay the other zones.
-	for _, id := range prefer(ids, s.zoneHasSurplus, s.hasRoom) {
-		if chosen == "" || s.Mons[id].OutSince.Before(s.Mons[chosen].OutSince) {
-			chosen = id
-		}
-	}
-
-	chosen = cmp.Or(chosen, s.nextToMove())
-	return chosen, chosen != ""
+	ids = prefer(ids, s.zoneHasSurplus, s.hasRoom)
+	return slices.MinFunc(ids, func(a, b string) int { return s.Mons[a].OutSince.Compare(s.Mons[b].OutSince) }), true
 }
 
 // Replaced returns the mon that the next new mon replaces, or "" when scaling up.

@@ -68,25 +68,25 @@ func startRemoval(state State, id string) Action {
 func continueRemoval(state State) (Action, bool) {
 	for _, id := range state.ids() {
 		mon := state.Mons[id]
-		if state.isExternal(id) || mon.Skipped {
+		if !mon.Leaving || state.isExternal(id) || mon.Skipped {
 			continue
 		}
 
 		// Each case is one stage of the removal, so the order matters. The Deployment goes last, because it carries the annotation
 		// that marks the mon as leaving.
 		switch {
-		case mon.Leaving && mon.InMap && mon.Listed && state.removalBlocker(id) != "":
+		case mon.InMap && mon.Listed && state.removalBlocker(id) != "":
 			// The mon has become necessary for quorum since it was marked.
 			return Action{Kind: CancelRemoval, IDs: []string{id}}, true
-		case mon.Leaving && mon.InMap:
+		case mon.InMap:
 			return removeFromMonmap(state, id), true
-		case mon.Leaving && mon.Listed:
+		case mon.Listed:
 			list, err := state.List.Without(id)
 			if err != nil {
 				return blocked("MonRemovalBlocked", "%v", err), true
 			}
 			return Action{Kind: Record, IDs: nil, List: &list}, true
-		case mon.Leaving && mon.Deployed:
+		case mon.Deployed:
 			return Action{Kind: Delete, IDs: []string{id}}, true
 		}
 	}
