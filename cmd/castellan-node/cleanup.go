@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -15,7 +13,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/sanitize"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // maxTermination is the Kubernetes size limit of a termination message, in bytes.
@@ -27,13 +24,9 @@ func cleanupCmd() *cobra.Command {
 	var unconfirmed bool
 	cmd := &cobra.Command{
 		Use: "cleanup", Short: "Remove a deleted cluster's stores and OSDs from this host", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var req task.Request
-			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
-				return err
-			}
-			return cleanHost(cmd.Context(), req, dataDir, reportFile, unconfirmed)
-		},
+		RunE: withRequest(func(ctx context.Context, req task.Request, _ []string) error {
+			return cleanHost(ctx, req, dataDir, reportFile, unconfirmed)
+		}),
 	}
 	cmd.Flags().StringVar(&dataDir, "data-dir", "", "where the host's dataDir is mounted")
 	cmd.Flags().StringVar(&reportFile, "report", terminationLog, "the file that becomes the termination message")
@@ -73,11 +66,9 @@ func cleanHost(ctx context.Context, req task.Request, dataDir, reportFile string
 		}
 	}
 
-	if encoded, err := json.MarshalIndent(result, "", " "); err == nil {
-		fmt.Println(string(encoded))
-	}
-	if err := os.WriteFile(reportFile, []byte(result.Summary(maxTermination)), 0o644); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("writing the termination message: %w", err)
+	printJSON(result)
+	if err := writeMessage(reportFile, result.Summary(maxTermination)); err != nil {
+		return err
 	}
 
 	if failures := result.Failures(); len(failures) > 0 {

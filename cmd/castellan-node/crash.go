@@ -59,10 +59,7 @@ func imageFactsCmd() *cobra.Command {
 			if _, err := fmt.Fprintln(cmd.OutOrStdout(), facts); err != nil {
 				return err
 			}
-			if err := os.WriteFile(terminationLog, []byte(facts.String()), 0o644); err != nil && !os.IsNotExist(err) {
-				return fmt.Errorf("writing the termination message: %w", err)
-			}
-			return nil
+			return writeMessage(terminationLog, facts.String())
 		},
 	}
 }

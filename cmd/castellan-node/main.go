@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -62,4 +63,23 @@ func root() *cobra.Command {
 	cmd.AddCommand(collectCrashesCmd(), imageFactsCmd(), discoverCmd(), makeMonCmd(), monStoreCmd(), surveyCmd(), findStoresCmd())
 	cmd.AddCommand(gatewayCmd(), mdsCmd(), nfsCmd(), exporterCmd(), mirrorProgressCmd(), luksCmd(), verifyCmd())
 	return cmd
+}
+
+// withRequest returns a command's RunE, which decodes the request in the environment and passes it to handle.
+func withRequest[R any](handle func(ctx context.Context, req R, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		var req R
+		if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
+			return err
+		}
+
+		return handle(cmd.Context(), req, args)
+	}
+}
+
+// printJSON writes a result to the pod's log.
+func printJSON(result any) {
+	encoder := json.NewEncoder(os.Stdout)
+	encoder.SetIndent("", " ")
+	_ = encoder.Encode(result) // the operator does not read the log
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/castellan-storage/castellan/internal/node/pod/netcheck"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // networkCmd groups the commands that take a netcheck.Request as JSON.
@@ -44,11 +45,7 @@ func networkCmd() *cobra.Command {
 				result.Problem = err.Error()
 			}
 
-			out, err := json.Marshal(result)
-			if err != nil {
-				return err
-			}
-			return os.WriteFile(terminationLog, out, 0o644)
+			return os.WriteFile(terminationLog, []byte(wire.Encode(result)), 0o644)
 		},
 	})
 	return cmd

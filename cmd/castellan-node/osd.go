@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -56,13 +55,7 @@ func volumeEnv(allowLoop bool) []string {
 func provisionCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "provision", Short: "Create OSDs on this node's selected devices and report them", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var req wire.Provision
-			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
-				return err
-			}
-			return provisionNode(cmd.Context(), req)
-		},
+		RunE: withRequest(func(ctx context.Context, req wire.Provision, _ []string) error { return provisionNode(ctx, req) }),
 	}
 }
 
@@ -142,7 +135,7 @@ func provisionNode(ctx context.Context, req wire.Provision) error {
 		return client.Store(ctx, target, current)
 	}
 	final, err := provision.Run(ctx, node, osdPreparer, sel, facts, storeReport)
-	printReport(final)
+	printJSON(final)
 	if err != nil {
 		return err
 	}
@@ -152,66 +145,56 @@ func provisionNode(ctx context.Context, req wire.Provision) error {
 	return nil
 }
 
-// printReport writes the report to the pod's log.
-func printReport(r provision.Report) {
-	b, err := json.MarshalIndent(r, "", " ")
-	if err == nil {
-		fmt.Println(string(b))
-	}
-}
-
 func activateCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "activate [DIR...]", Short: "Find this OSD's disk and write its directory; chown each DIR to the ceph user",
-		RunE: func(cmd *cobra.Command, dirs []string) error {
-			var req wire.Activate
-			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
-				return err
-			}
-
-			uid, gid, err := cephUser()
-			if err != nil {
-				return err
-			}
-			if err := ownDirs(uid, gid, dirs); err != nil {
-				return err
-			}
-
-			runner := run.Exec{Log: os.Stderr, Env: volumeEnv(withLoopDevices)}
-			if req.Mode == "lvm" {
-				env, err := activationConf("/", req.FSID)
-				if err != nil {
-					return err
-				}
-				runner.Env = append(runner.Env, env)
-			}
-			node := activate.Host{Node: inspect.Node{Root: "/", Run: runner, SkipLVM: req.Mode != "lvm"}, Host: crypt.Host{Root: "/", Run: runner}}
-
-			// The mounted keyring, if there is one, has the keys that apply after a rotation.
-			currentKeyring, err := os.ReadFile(filepath.Join(cephconf.OSDKeyDir, "keyring"))
-			if err != nil && !errors.Is(err, os.ErrNotExist) {
-				return err
-			}
-			osd := activate.Request{
-				ID: req.ID, UUID: req.UUID, FSID: req.FSID, Mode: req.Mode, Keys: cephconf.Keys(string(currentKeyring)),
-				Dir: filepath.Join("/var/lib/ceph/osd", "ceph-"+strconv.Itoa(req.ID)), UID: uid, GID: gid,
-			}
-
-			// An OSD on a host has to be found among the node's disks. An OSD on PVCs has its volumes in the pod.
-			if req.PVCs == nil {
-				return activate.Run(cmd.Context(), recordedDisksFirst(node, runner, osd), runner, osd)
-			}
-
-			volumes, err := pvc.Find(sharedDir, *req.PVCs)
-			if err == nil && req.Encrypted {
-				volumes, err = pvc.Unlock(cmd.Context(), luksHost(), volumes)
-			}
-			if err != nil {
-				return err
-			}
-			return activate.Volumes(cmd.Context(), runner, osd, volumes)
-		},
+		RunE: withRequest(activateOSD),
 	}
+}
+
+// activateOSD writes the directory of the requested OSD, and gives dirs to the ceph user.
+func activateOSD(ctx context.Context, req wire.Activate, dirs []string) error {
+	uid, gid, err := cephUser()
+	if err != nil {
+		return err
+	}
+	if err := ownDirs(uid, gid, dirs); err != nil {
+		return err
+	}
+
+	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(withLoopDevices)}
+	if req.Mode == "lvm" {
+		env, err := activationConf("/", req.FSID)
+		if err != nil {
+			return err
+		}
+		runner.Env = append(runner.Env, env)
+	}
+	node := activate.Host{Node: inspect.Node{Root: "/", Run: runner, SkipLVM: req.Mode != "lvm"}, Host: crypt.Host{Root: "/", Run: runner}}
+
+	// The mounted keyring, if there is one, has the keys that apply after a rotation.
+	currentKeyring, err := os.ReadFile(filepath.Join(cephconf.OSDKeyDir, "keyring"))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	osd := activate.Request{
+		ID: req.ID, UUID: req.UUID, FSID: req.FSID, Mode: req.Mode, Keys: cephconf.Keys(string(currentKeyring)),
+		Dir: filepath.Join("/var/lib/ceph/osd", "ceph-"+strconv.Itoa(req.ID)), UID: uid, GID: gid,
+	}
+
+	// An OSD on a host has to be found among the node's disks. An OSD on PVCs has its volumes in the pod.
+	if req.PVCs == nil {
+		return activate.Run(ctx, recordedDisksFirst(node, runner, osd), runner, osd)
+	}
+
+	volumes, err := pvc.Find(sharedDir, *req.PVCs)
+	if err == nil && req.Encrypted {
+		volumes, err = pvc.Unlock(ctx, luksHost(), volumes)
+	}
+	if err != nil {
+		return err
+	}
+	return activate.Volumes(ctx, runner, osd, volumes)
 }
 
 // activationConf writes a ceph.conf for the tools that unlock an encrypted OSD, and returns the

@@ -27,6 +27,15 @@ import (
 // terminationLog is where Kubernetes reads a container's termination message.
 const terminationLog = "/dev/termination-log"
 
+// writeMessage writes a termination message to file. A container without the file's directory has no use for one.
+func writeMessage(file, message string) error {
+	if err := os.WriteFile(file, []byte(message), 0o644); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("writing the termination message: %w", err)
+	}
+
+	return nil
+}
+
 // copyCmd puts this binary where the other containers of the pod find it.
 func copyCmd() *cobra.Command {
 	return &cobra.Command{
@@ -57,11 +66,8 @@ func copyFile(from, to string) error {
 	if err != nil {
 		return fmt.Errorf("copying to %s: %w", to, err)
 	}
-	if _, err := io.Copy(out, in); err != nil {
-		_ = out.Close()
-		return fmt.Errorf("copying to %s: %w", to, err)
-	}
-	if err := out.Close(); err != nil {
+	_, err = io.Copy(out, in)
+	if err := errors.Join(err, out.Close()); err != nil {
 		return fmt.Errorf("copying to %s: %w", to, err)
 	}
 
@@ -85,10 +91,7 @@ func versionCmd() *cobra.Command {
 			if _, err := cmd.OutOrStdout().Write(out); err != nil {
 				return err
 			}
-			if err := os.WriteFile(terminationLog, out, 0o644); err != nil && !os.IsNotExist(err) {
-				return fmt.Errorf("writing the termination message: %w", err)
-			}
-			return nil
+			return writeMessage(terminationLog, string(out))
 		},
 	}
 }

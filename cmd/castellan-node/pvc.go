@@ -21,17 +21,13 @@ const sharedDir = "/castellan"
 func preparePVCCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "prepare-pvc", Short: "Create an OSD on this pod's block volumes and report it as the termination message", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var req wire.PreparePVC
-			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
-				return err
-			}
-			report, err := preparePVC(cmd.Context(), req)
+		RunE: withRequest(func(ctx context.Context, req wire.PreparePVC, _ []string) error {
+			report, err := preparePVC(ctx, req)
 			if err != nil {
 				report = err.Error()
 			}
 			return errors.Join(err, os.WriteFile(wire.ReportFile, []byte(report[:min(len(report), maxTermination/2)]), 0o644))
-		},
+		}),
 	}
 }
 
@@ -73,5 +69,5 @@ func preparePVC(ctx context.Context, req wire.PreparePVC) (report string, err er
 	if err != nil {
 		return "", err
 	}
-	return wire.Encode(osd)
+	return wire.Encode(osd), nil
 }

@@ -21,15 +21,7 @@ func recordedDisksFirst(host activate.Host, runner activate.Runner, osd activate
 			return node.Scan(ctx)
 		}
 
-		// LVM opens every disk that lvm.conf does not hide, so the file is rewritten for this scan.
-		node, err := node.AvoidStalled(ctx)
-		if err == nil {
-			err = writeLVMConf(node)
-		}
-		if err != nil {
-			return inspect.Result{}, err
-		}
-		return node.Scan(ctx)
+		return scanWithLVM(ctx, node)
 	}
 	return activate.Recorded{Node: host, Runner: runner, Request: osd, Path: os.Getenv("ROOK_BLOCK_PATH"), ScanOnly: scan}
 }
@@ -46,3 +38,17 @@ func hiddenFromLVM(node inspect.Node) ([]string, error) {
 // wholeNode returns an inspect.Node that is not limited to some devices. With it, writeLVMConf hides only the devices that
 // must never be opened, such as network devices.
 func wholeNode() inspect.Node { return inspect.Node{Root: "/", Run: run.Exec{}} }
+
+// scanWithLVM scans a node whose OSDs may be on LVM. LVM opens every disk that lvm.conf does not hide, so the file is
+// rewritten for this scan.
+func scanWithLVM(ctx context.Context, node inspect.Node) (inspect.Result, error) {
+	node, err := node.AvoidStalled(ctx)
+	if err != nil {
+		return inspect.Result{}, err
+	}
+	if err := writeLVMConf(node); err != nil {
+		return inspect.Result{}, err
+	}
+
+	return node.Scan(ctx)
+}

@@ -1,11 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"strings"
 	"time"
@@ -41,26 +40,17 @@ func writeTermination(err error) error {
 	}
 
 	msg := err.Error()
-	if len(msg) > maxTermination {
-		msg = msg[:maxTermination]
-	}
-	if writeErr := os.WriteFile(terminationLog, []byte(msg), 0o644); writeErr != nil && !errors.Is(writeErr, fs.ErrNotExist) {
-		return errors.Join(err, fmt.Errorf("writing the termination message: %w", writeErr))
-	}
-	return err
+
+	return errors.Join(err, writeMessage(terminationLog, msg[:min(len(msg), maxTermination)]))
 }
 
 // closeCmd closes the dm-crypt mappings of a stopped OSD, and makes the last checks before it is destroyed.
 func closeCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "close", Short: "Close the dm-crypt mappings of an OSD's volumes, and check its new disk", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var req wire.Close
-			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
-				return err
-			}
-			return writeTermination(closeMappings(cmd.Context(), req))
-		},
+		RunE: withRequest(func(ctx context.Context, req wire.Close, _ []string) error {
+			return writeTermination(closeMappings(ctx, req))
+		}),
 	}
 }
 
@@ -112,13 +102,9 @@ func cryptHost() crypt.Host {
 func replaceCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "replace", Short: "Recreate a destroyed OSD with the same id on another disk", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var req wire.Replace
-			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
-				return err
-			}
-			return writeTermination(replaceOSD(cmd.Context(), req))
-		},
+		RunE: withRequest(func(ctx context.Context, req wire.Replace, _ []string) error {
+			return writeTermination(replaceOSD(ctx, req))
+		}),
 	}
 }
 
@@ -160,9 +146,7 @@ func replaceOSD(ctx context.Context, req wire.Replace) error {
 	}
 
 	out.Attempt = req.Attempt
-	if encoded, encodeErr := json.MarshalIndent(out.Replaced, "", " "); encodeErr == nil {
-		fmt.Println(string(encoded))
-	}
+	printJSON(out.Replaced)
 
 	// Store the result even if the Job is terminating.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), toolTimeout)
@@ -175,13 +159,9 @@ func replaceOSD(ctx context.Context, req wire.Replace) error {
 func zapCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "zap", Short: "Remove the volumes that a purged OSD has left on a shared device", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var req wire.Zap
-			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
-				return err
-			}
-			return writeTermination(zapVolumes(cmd.Context(), req))
-		},
+		RunE: withRequest(func(ctx context.Context, req wire.Zap, _ []string) error {
+			return writeTermination(zapVolumes(ctx, req))
+		}),
 	}
 }
 
@@ -208,20 +188,14 @@ func zapVolumes(ctx context.Context, req wire.Zap) error {
 func watchCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "watch", Short: "Wait until this node's disks differ from what was reported", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var req wire.Watch
-			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
-				return err
-			}
-
-			events, err := watch.Events(cmd.Context())
+		RunE: withRequest(func(ctx context.Context, req wire.Watch, _ []string) error {
+			events, err := watch.Events(ctx)
 			if err != nil {
 				fmt.Fprintf(os.Stderr, "castellan-node: %v; polling every %v instead\n", err, pollInterval)
 			}
 			tick := time.NewTicker(pollInterval)
 			defer tick.Stop()
 
-			ctx := cmd.Context()
 			if req.TimeoutSeconds > 0 {
 				var cancel context.CancelFunc
 				ctx, cancel = context.WithTimeout(ctx, time.Duration(req.TimeoutSeconds)*time.Second)
@@ -232,11 +206,8 @@ func watchCmd() *cobra.Command {
 				return writeTermination(err)
 			}
 
-			if change == "" {
-				change = "terminated, or due for a scan"
-			}
-			fmt.Println(change)
+			fmt.Println(cmp.Or(change, "terminated, or due for a scan"))
 			return nil
-		},
+		}),
 	}
 }

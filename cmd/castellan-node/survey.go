@@ -32,15 +32,7 @@ func surveyCmd() *cobra.Command {
 			}
 
 			if scanDisks {
-				node, err := inspect.Node{Root: "/", Run: runner}.AvoidStalled(ctx)
-				if err == nil {
-					err = writeLVMConf(node)
-				}
-				if err != nil {
-					return err
-				}
-
-				scanned, err := node.Scan(ctx)
+				scanned, err := scanWithLVM(ctx, inspect.Node{Root: "/", Run: runner})
 				if err != nil {
 					return err
 				}
@@ -70,11 +62,7 @@ func findStoresCmd() *cobra.Command {
 				return fmt.Errorf("looking for mon stores: %w", err)
 			}
 
-			message, err := json.Marshal(found)
-			if err != nil {
-				return err
-			}
-			if err := os.WriteFile(terminationLog, message, 0o644); err != nil {
+			if err := os.WriteFile(terminationLog, []byte(wire.Encode(found)), 0o644); err != nil {
 				return fmt.Errorf("writing the termination message: %w", err)
 			}
 

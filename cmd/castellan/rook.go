@@ -46,13 +46,8 @@ func cleanCmd() *cobra.Command {
 				return errors.New("cleaning a host needs root: set runAsUser: 0 and privileged: true in the container's securityContext")
 			}
 
-			encoded, err := wire.Encode(req)
-			if err != nil {
-				return err
-			}
-
 			node := exec.CommandContext(cmd.Context(), "castellan-node", "cleanup", "--unconfirmed", "--data-dir="+req.DataDir) //nolint:gosec // no shell
-			node.Env = append(os.Environ(), wire.Env+"="+encoded)
+			node.Env = append(os.Environ(), wire.Env+"="+wire.Encode(req))
 			node.Stdout = cmd.OutOrStdout()
 			node.Stderr = cmd.ErrOrStderr()
 			return node.Run()

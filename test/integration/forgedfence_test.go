@@ -58,10 +58,7 @@ func TestNodeCannotLabelItsReportAsAFence(t *testing.T) {
 		} {
 			labels[label] = "x"
 		}
-		status, err := statusmap.Map(statusmap.Target{Namespace: rookNamespace, Name: "rook-ceph-osd-node7-status", Node: "node7", Labels: labels}, provision.Report{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		status := statusmap.Map(statusmap.Target{Namespace: rookNamespace, Name: "rook-ceph-osd-node7-status", Node: "node7", Labels: labels}, provision.Report{})
 		for _, report := range []map[string]any{status, discover.Map(rookNamespace, "node7", nil)} {
 			if err := node.Create(t.Context(), &unstructured.Unstructured{Object: report}, client.DryRunAll); err != nil {
 				t.Errorf("writing a report: %v, want it accepted", err)

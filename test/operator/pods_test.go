@@ -63,13 +63,13 @@ func TestEveryPodGetsUserSettings(t *testing.T) {
 		"mon":             monspec.Deployment(c, monspec.Mon{ID: "a"}, user("mon")).Spec.Template,
 		"mgr":             mgrspec.Deployment(c, mgrspec.Mgr{ID: "a"}, user("mgr")).Spec.Template,
 		"mds":             filesystem.MDSDeployment(c, fileSystem, "myfs-a", "").Spec.Template,
-		"prepare":         must(osdspec.Job(c, osdspec.Prepare{User: user("prepareosd")})).Spec.Template,
-		"replacement":     must(osdspec.NodeJobOf(c, osdspec.NodeJob{User: user("prepareosd")})).Spec.Template,
+		"prepare":         osdspec.Job(c, osdspec.Prepare{User: user("prepareosd")}).Spec.Template,
+		"replacement":     osdspec.NodeJobOf(c, osdspec.NodeJob{User: user("prepareosd")}).Spec.Template,
 		"osd":             osdspec.Deployment(c, osdspec.OSD{}, user("osd")).Spec.Template,
 		"crash collector": nodespec.CrashCollector(c, nodespec.Place{}, "", user("crashcollector")).Spec.Template,
 		"crash pruner":    nodespec.CrashPruner(c, 1, user("crashcollector")).Spec.JobTemplate.Spec.Template,
 		"exporter":        nodespec.CephExporter(c, nodespec.Exporter{}, nodespec.Place{}, "", user("exporter")).Spec.Template,
-		"cleanup":         must(cleanup.Job(c, cleanup.Host{}, task.Request{}, &cl.Spec)).Spec.Template,
+		"cleanup":         cleanup.Job(c, cleanup.Host{}, task.Request{}, &cl.Spec).Spec.Template,
 	} {
 		if pod.Labels["team"] != "storage" || pod.Labels["app"] == "mine" || pod.Annotations["owner"] != "me" {
 			t.Errorf("%s: labels %v, annotations %v; want the user's, except the label app", name, pod.Labels, pod.Annotations)

@@ -70,10 +70,10 @@ func render(in input) (corev1.PodSpec, error) {
 		return podOf(spec.KeyCheckJob(c, osd, "check", in.Fingerprint, podspec.User{}), nil)
 	case "provision":
 		req := wire.Provision{Namespace: c.Namespace, Node: node, ConfigMap: spec.StatusMap(node), FSID: c.FSID, MonHost: in.MonHost}
-		return podOf(spec.Job(c, spec.Prepare{Node: node, Request: req}))
+		return podOf(spec.Job(c, spec.Prepare{Node: node, Request: req}), nil)
 	case "prepare-pvc":
 		req := wire.PreparePVC{PVCs: in.OSD.Volumes.PVCs, FSID: c.FSID, UUID: in.OSD.UUID, ID: -1, Encrypted: in.OSD.Encrypted}
-		return podOf(spec.PVCJob(c, &cl.Spec, &cephv1.StorageClassDeviceSet{}, in.OSD.Volumes, req))
+		return podOf(spec.PVCJob(c, &cl.Spec, &cephv1.StorageClassDeviceSet{}, in.OSD.Volumes, req), nil)
 	case "close":
 		return podOf(jobs.Close(cl, inputs, state))
 	case "replace":
@@ -82,7 +82,7 @@ func render(in input) (corev1.PodSpec, error) {
 		return podOf(jobs.Zap(cl, inputs, state))
 	case "cleanup":
 		host := cleanup.Host{Name: node, Volumes: in.OSD.Volumes}
-		return podOf(cleanup.Job(c, host, cleanup.Request(c, host, cephv1.SanitizeDisksSpec{}), &cl.Spec))
+		return podOf(cleanup.Job(c, host, cleanup.Request(c, host, cephv1.SanitizeDisksSpec{}), &cl.Spec), nil)
 	}
 	return corev1.PodSpec{}, fmt.Errorf("unknown command %q", in.Command)
 }

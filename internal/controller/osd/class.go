@@ -19,10 +19,8 @@ import (
 // deviceClasses returns the device classes in a CRUSH tree by OSD ID. Ceph lists an OSD that has not booted under Stray.
 func deviceClasses(tree cephosd.Tree) map[int]string {
 	classes := map[int]string{}
-	for _, nodes := range [][]cephosd.Node{tree.Nodes, tree.Stray} {
-		for _, n := range nodes {
-			classes[n.ID] = n.DeviceClass
-		}
+	for _, n := range slices.Concat(tree.Nodes, tree.Stray) {
+		classes[n.ID] = n.DeviceClass
 	}
 	return classes
 }
@@ -66,8 +64,8 @@ func podLabelsOf(d *appsv1.Deployment) podLabels {
 	return podLabels{class: labels[names.DeviceClassLabel], encrypted: labels[spec.EncryptedLabel]}
 }
 
-func (l podLabels) setOn(d *appsv1.Deployment) {
-	labels := d.Spec.Template.Labels
+func (l podLabels) setOn(template *corev1.PodTemplateSpec) {
+	labels := template.Labels
 	labels[spec.EncryptedLabel] = l.encrypted
 	labels[names.DeviceClassLabel] = l.class
 	if l.class == "" {
@@ -75,31 +73,31 @@ func (l podLabels) setOn(d *appsv1.Deployment) {
 	}
 }
 
-// keepPodLabels avoids a restart that would only correct podLabels. It looks for the values with which want leaves the pods
-// of live running, and sets them on want. If the pods have to restart anyway, want keeps its correct labels and the result is false.
-func keepPodLabels(want, live *appsv1.Deployment, nodeImage string) bool {
+// labelsThatAvoidRestart returns the podLabels with which want leaves the pods of live running, so that no restart only
+// corrects these labels. If the pods have to restart anyway, it returns the correct labels and false.
+func labelsThatAvoidRestart(want, live *appsv1.Deployment, nodeImage string) (_ podLabels, found bool) {
 	correct := podLabelsOf(want)
 	current := podLabelsOf(live)
 
 	// Rook's Deployment has no template hash to compare with.
 	if rollout.Foreign(live) {
 		if rollout.AdoptionRestart(want.Spec.Template.Spec.Containers[0], live) != "" {
-			return false
+			return correct, false
 		}
-		podLabels{class: current.class, encrypted: correct.encrypted}.setOn(want)
-		return true
+		return podLabels{class: current.class, encrypted: correct.encrypted}, true
 	}
 
 	// The hash of an adopted template may have been computed with other labels than the template has, so each combination is tried.
+	trial := want.Spec.Template.DeepCopy()
 	for _, class := range slices.Compact([]string{current.class, correct.class, ""}) {
 		for _, encrypted := range []string{"false", "true"} {
-			podLabels{class: class, encrypted: encrypted}.setOn(want)
-			if pods.Hash(want.Spec.Template, nodeImage) == live.Annotations[names.TemplateHashAnnotation] {
-				return true
+			labels := podLabels{class: class, encrypted: encrypted}
+			labels.setOn(trial)
+			if pods.Hash(*trial, nodeImage) == live.Annotations[names.TemplateHashAnnotation] {
+				return labels, true
 			}
 		}
 	}
 
-	correct.setOn(want)
-	return false
+	return correct, false
 }

@@ -93,14 +93,17 @@ func (in *daemonInputs) deployment(live *appsv1.Deployment) *appsv1.Deployment {
 	if in.rookResources != nil {
 		user := in.user
 		user.Resources = *in.rookResources
-		if kept := in.render(user, live); keepPodLabels(kept, live, in.cluster.NodeImage) {
+		kept := in.render(user, live)
+		if labels, found := labelsThatAvoidRestart(kept, live, in.cluster.NodeImage); found {
+			labels.setOn(&kept.Spec.Template)
 			return kept
 		}
 	}
 
 	want := in.render(in.user, live)
 	if hasRookPods(live) || podLabelsOf(want) != podLabelsOf(live) {
-		keepPodLabels(want, live, in.cluster.NodeImage)
+		labels, _ := labelsThatAvoidRestart(want, live, in.cluster.NodeImage)
+		labels.setOn(&want.Spec.Template)
 	}
 	return want
 }

@@ -88,11 +88,8 @@ func onlyReplacing(next kube.MapFunc) kube.MapFunc {
 // status writes.
 func NodeChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, wasNode := e.ObjectOld.(*corev1.Node)
-		after, isNode := e.ObjectNew.(*corev1.Node)
-		if !wasNode || !isNode {
-			return true
-		}
+		before := e.ObjectOld.(*corev1.Node)
+		after := e.ObjectNew.(*corev1.Node)
 
 		availabilityChanged := kube.NodeReady(before) != kube.NodeReady(after) || before.Spec.Unschedulable != after.Spec.Unschedulable
 		reinstalled := before.Status.NodeInfo.MachineID != after.Status.NodeInfo.MachineID

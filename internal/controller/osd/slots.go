@@ -1,6 +1,7 @@
 package osd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -99,11 +100,8 @@ func rescanTriggers(observed *scan.Observed, jobs []batchv1.Job) (triggers map[s
 		report := observed.Reports[node.Name]
 		trigger := scan.Triggers{
 			Slots:   reports.PendingHash(observed.Slots[node.Name]),
-			After:   report.Labels[names.AfterWatchLabel],
+			After:   cmp.Or(watches[spec.WatchName(node.Name)], report.Labels[names.AfterWatchLabel]),
 			Attempt: report.Labels[names.AfterAttemptLabel],
-		}
-		if uid := watches[spec.WatchName(node.Name)]; uid != "" {
-			trigger.After = uid
 		}
 		if uids := attempts[node.Host]; len(uids) > 0 {
 			slices.Sort(uids)

@@ -42,10 +42,7 @@ func TestOSDsOnlyInDataZones(t *testing.T) {
 	}
 
 	// The same holds for the Job that prepares a PVC.
-	job, err := spec.PVCJob(podspec.Cluster{}, &cluster, &cephv1.StorageClassDeviceSet{}, &wire.Volumes{}, wire.PreparePVC{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	job := spec.PVCJob(podspec.Cluster{}, &cluster, &cephv1.StorageClassDeviceSet{}, &wire.Volumes{}, wire.PreparePVC{})
 	for i := range nodes {
 		if fits, _ := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: job.Spec.Template.Spec}).Match(&nodes[i]); fits != (i == 0) {
 			t.Errorf("the Job fits node %s: %t, want only nwest", nodes[i].Name, fits)

@@ -224,6 +224,21 @@ func (d Device) Matches(ref string) bool {
 	return ref == d.Path || ref == "/dev/"+d.Name || slices.Contains(d.Links, ref)
 }
 
+// Contents describes the volumes, signature or partition table on a device, or returns "". It continues a sentence that
+// starts with the device.
+func (d Device) Contents() string {
+	switch {
+	case len(d.Children) > 0:
+		return "has partitions or volumes on it: " + strings.Join(d.Children, ", ")
+	case d.FSType != "":
+		return "holds a " + d.FSType + " signature"
+	case d.PartTable != "":
+		return "holds a " + d.PartTable + " partition table"
+	}
+
+	return ""
+}
+
 // Find returns the index of the device that matches ref, or -1.
 func Find(devices []Device, ref string) int {
 	return slices.IndexFunc(devices, func(d Device) bool { return d.Matches(ref) })

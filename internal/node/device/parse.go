@@ -1,6 +1,7 @@
 package device
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"path"
@@ -21,7 +22,7 @@ type lsblkDevice struct {
 	Size     flexUint      `json:"size"`
 	RO       flexBool      `json:"ro"`
 	Rota     flexBool      `json:"rota"`
-	Mounts   []*string     `json:"mountpoints"`
+	Mounts   []string      `json:"mountpoints"`
 	FSType   string        `json:"fstype"`
 	PTType   string        `json:"pttype"`
 	Serial   string        `json:"serial"`
@@ -30,7 +31,6 @@ type lsblkDevice struct {
 	Vendor   string        `json:"vendor"`
 	MajMin   string        `json:"maj:min"`
 	Children []lsblkDevice `json:"children"`
-	PKName   string        `json:"pkname"`
 }
 
 // flexUint accepts 5 and "5", because the format differs between util-linux releases.
@@ -87,13 +87,11 @@ func ParseLsblk(out []byte) ([]Device, error) {
 				byName[entry.KName] = dev
 			}
 
-			if parent != "" && !slices.Contains(dev.Parents, parent) {
+			if parent != "" {
 				dev.Parents = append(dev.Parents, parent)
 			}
 			for _, child := range entry.Children {
-				if !slices.Contains(dev.Children, child.KName) {
-					dev.Children = append(dev.Children, child.KName)
-				}
+				dev.Children = append(dev.Children, child.KName)
 			}
 
 			walk(entry.Children, entry.KName)
@@ -103,8 +101,8 @@ func ParseLsblk(out []byte) ([]Device, error) {
 
 	devices := make([]Device, 0, len(byName))
 	for _, dev := range byName {
-		slices.Sort(dev.Parents)
-		slices.Sort(dev.Children)
+		dev.Parents = slices.Compact(slices.Sorted(slices.Values(dev.Parents)))
+		dev.Children = slices.Compact(slices.Sorted(slices.Values(dev.Children)))
 		devices = append(devices, *dev)
 	}
 	slices.SortFunc(devices, func(a, b Device) int { return strings.Compare(a.Name, b.Name) })
@@ -113,7 +111,7 @@ func ParseLsblk(out []byte) ([]Device, error) {
 
 func (l lsblkDevice) device() *Device {
 	dev := &Device{
-		Name: l.KName, Path: l.Path, Type: Type(l.Type), Size: uint64(l.Size),
+		Name: l.KName, Path: cmp.Or(l.Path, "/dev/"+l.KName), Type: Type(l.Type), Size: uint64(l.Size),
 		ReadOnly: bool(l.RO), Rotational: bool(l.Rota), HasNode: true,
 		FSType: l.FSType, PartTable: l.PTType,
 		Serial: strings.TrimSpace(l.Serial), WWN: strings.TrimSpace(l.WWN),
@@ -121,12 +119,9 @@ func (l lsblkDevice) device() *Device {
 		MajMin: strings.TrimSpace(l.MajMin),
 	}
 
-	if dev.Path == "" {
-		dev.Path = "/dev/" + dev.Name
-	}
 	for _, mount := range l.Mounts {
-		if mount != nil && *mount != "" {
-			dev.Mounts = append(dev.Mounts, *mount)
+		if mount != "" { // lsblk prints null for a device that is not mounted
+			dev.Mounts = append(dev.Mounts, mount)
 		}
 	}
 	return dev
@@ -151,24 +146,14 @@ func ApplyUdev(dev *Device, entry []byte) {
 	slices.Sort(dev.Links)
 	dev.Links = slices.Compact(dev.Links)
 
-	// propertyOr returns the value of the first of keys that udev has set, or else fallback.
-	propertyOr := func(fallback string, keys ...string) string {
-		for _, k := range keys {
-			if props[k] != "" {
-				return props[k]
-			}
-		}
-		return fallback
-	}
-
 	// For a SCSI disk, ID_SERIAL_SHORT is the WWN or QEMU's name of the drive, and not the number on the disk's label.
-	dev.Serial = propertyOr(dev.Serial, "ID_SCSI_SERIAL", "SCSI_IDENT_SERIAL", "ID_SERIAL_SHORT", "ID_SERIAL")
-	dev.WWN = propertyOr(dev.WWN, "ID_WWN_WITH_EXTENSION", "ID_WWN")
-	dev.Model = propertyOr(dev.Model, "ID_MODEL")
-	dev.Vendor = propertyOr(dev.Vendor, "ID_VENDOR")
-	dev.Slot = propertyOr(dev.Slot, "ID_PATH")
-	dev.FSType = propertyOr(dev.FSType, "ID_FS_TYPE")
-	dev.PartTable = propertyOr(dev.PartTable, "ID_PART_TABLE_TYPE")
+	dev.Serial = cmp.Or(props["ID_SCSI_SERIAL"], props["SCSI_IDENT_SERIAL"], props["ID_SERIAL_SHORT"], props["ID_SERIAL"], dev.Serial)
+	dev.WWN = cmp.Or(props["ID_WWN_WITH_EXTENSION"], props["ID_WWN"], dev.WWN)
+	dev.Model = cmp.Or(props["ID_MODEL"], dev.Model)
+	dev.Vendor = cmp.Or(props["ID_VENDOR"], dev.Vendor)
+	dev.Slot = cmp.Or(props["ID_PATH"], dev.Slot)
+	dev.FSType = cmp.Or(props["ID_FS_TYPE"], dev.FSType)
+	dev.PartTable = cmp.Or(props["ID_PART_TABLE_TYPE"], dev.PartTable)
 	dev.Probed = strings.TrimSpace(props["ID_FS_TYPE"] + " " + props["ID_PART_TABLE_TYPE"])
 }
 

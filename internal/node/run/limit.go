@@ -100,32 +100,25 @@ func openDevices(root string, pid int) []string {
 	pids := []string{strconv.Itoa(pid)}
 	for i := 0; i < len(pids) && i < 64; i++ {
 		dir := filepath.Join(root, "proc", pids[i])
-		fds, err := os.ReadDir(filepath.Join(dir, "fd"))
-		if err != nil {
-			continue // it has ended
-		}
+
+		// A process can end at any moment, so whatever cannot be read counts as empty.
+		fds, _ := filepath.Glob(filepath.Join(dir, "fd", "*"))
 		for _, fd := range fds {
-			target, err := os.Readlink(filepath.Join(dir, "fd", fd.Name()))
-			if err == nil && mayBeDisk(target) && !slices.Contains(devices, target) {
+			if target, _ := os.Readlink(fd); mayBeDisk(target) {
 				devices = append(devices, target)
 			}
 		}
 
 		// /proc lists the children of each thread separately.
-		tasks, err := os.ReadDir(filepath.Join(dir, "task"))
-		if err != nil {
-			continue
-		}
-		for _, task := range tasks {
-			children, err := os.ReadFile(filepath.Join(dir, "task", task.Name(), "children")) //nolint:gosec // a fixed file of a process of ours
-			if err == nil {
-				pids = append(pids, strings.Fields(string(children))...)
-			}
+		lists, _ := filepath.Glob(filepath.Join(dir, "task", "*", "children"))
+		for _, list := range lists {
+			children, _ := os.ReadFile(list) //nolint:gosec // a fixed file of a process of ours
+			pids = append(pids, strings.Fields(string(children))...)
 		}
 	}
 
 	slices.Sort(devices)
-	return devices
+	return slices.Compact(devices)
 }
 
 // mayBeDisk reports whether a path that a program has open may be of a disk.

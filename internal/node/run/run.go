@@ -125,10 +125,7 @@ func (x Exec) Run(ctx context.Context, name string, args ...string) ([]byte, err
 
 // Feed is Run with data on stdin. Use it to pass secrets.
 func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) ([]byte, error) {
-	limit := x.Timeout
-	if limit == 0 {
-		limit = Limit(name, args...)
-	}
+	limit := cmp.Or(x.Timeout, Limit(name, args...))
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, errOwnTimeout)
 	defer cancel()
 

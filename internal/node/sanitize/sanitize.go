@@ -358,11 +358,7 @@ func (h Host) activateLV(ctx context.Context, req task.Request, target part) err
 // verifyTags checks that the LV of this name is still the LV that was scanned, and is still tagged as the same part of the
 // same OSD. Wiping the earlier disks can take hours, in which the LV may have been recreated or retagged.
 func (h Host) verifyTags(ctx context.Context, req task.Request, target part) error {
-	out, err := h.Run.Run(ctx, "lvs", volume.LVsArgs()...)
-	if err != nil {
-		return fmt.Errorf("verifying its owner: %w", err)
-	}
-	lvs, err := volume.ParseLVs(out)
+	lvs, err := inspect.ListLVs(ctx, h.Run)
 	if err != nil {
 		return fmt.Errorf("verifying its owner: %w", err)
 	}
@@ -384,9 +380,7 @@ func (h Host) pathToOpen(target part) string {
 		return h.Dev + target.Path
 	}
 
-	// Device mapper joins the two names with a dash, and doubles the dashes within them.
-	escape := func(s string) string { return strings.ReplaceAll(s, "-", "--") }
-	return h.Dev + "/dev/mapper/" + escape(target.VG) + "-" + escape(target.LV)
+	return h.Dev + "/dev/mapper/" + volume.Mangled(target.VG, target.LV)
 }
 
 // closeMapping closes the dm-crypt mapping of an LV, unless the mapping is in use.

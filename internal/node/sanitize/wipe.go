@@ -192,10 +192,7 @@ func (d disk) hasLabelAt(offset int64, uuid string) (bool, error) {
 // fill overwrites [from, to) as many times as the method asks for, and verifies the last pass by reading it back.
 func (d disk) fill(ctx context.Context, from, to int64, how method) error {
 	for pass := range how.iterations {
-		source, replay, err := newStreams(how.random)
-		if err != nil {
-			return err
-		}
+		source, replay := newStreams(how.random)
 		if err := d.write(ctx, source, from, to); err != nil {
 			return err
 		}
@@ -211,22 +208,17 @@ func (d disk) fill(ctx context.Context, from, to int64, how method) error {
 type stream func(buf []byte)
 
 // newStreams returns two identical streams, for writing and for verification.
-func newStreams(random bool) (write, replay stream, err error) {
+func newStreams(random bool) (write, replay stream) {
 	if !random {
 		zero := func(buf []byte) { clear(buf) }
-		return zero, zero, nil
+		return zero, zero
 	}
 
 	// Random data is the AES-CTR keystream of a random key and IV. It can be generated a second time for the verification,
 	// so nothing that was written has to be kept.
 	seed := make([]byte, 32+aes.BlockSize)
-	if _, err := rand.Read(seed); err != nil {
-		return nil, nil, fmt.Errorf("generating random data: %w", err)
-	}
-	block, err := aes.NewCipher(seed[:32])
-	if err != nil {
-		return nil, nil, fmt.Errorf("generating random data: %w", err)
-	}
+	_, _ = rand.Read(seed)               // never fails: crypto/rand ends the program instead
+	block, _ := aes.NewCipher(seed[:32]) // fails only for a key of another length
 
 	begin := func() stream {
 		keystream := cipher.NewCTR(block, seed[32:])
@@ -235,7 +227,7 @@ func newStreams(random bool) (write, replay stream, err error) {
 			keystream.XORKeyStream(buf, buf)
 		}
 	}
-	return begin(), begin(), nil
+	return begin(), begin()
 }
 
 // write writes the bytes of source to [from, to) and flushes them to the disk.

@@ -15,14 +15,7 @@ type ImageFacts struct {
 }
 
 // String returns the JSON encoding.
-func (f ImageFacts) String() string {
-	b, err := json.Marshal(f)
-	if err != nil {
-		// Numbers and a boolean always encode.
-		panic("encoding the facts of an image: " + err.Error())
-	}
-	return string(b)
-}
+func (f ImageFacts) String() string { return Encode(f) }
 
 // ParseImageFacts decodes facts from JSON. A missing or zero uid or gid is an error, because pods would run
 // as root.

@@ -1,6 +1,9 @@
 package wire
 
-import "regexp"
+import (
+	"regexp"
+	"slices"
+)
 
 // This file decides from recorded identifiers whether two parts of OSDs are on the same disk. A record may be stale: a
 // reboot can change kernel names, and a slot can hold another disk by now.
@@ -81,11 +84,16 @@ func SameDevice(a, b Part) bool {
 
 func hasKnownDisk(p Part) bool { return p.Serial != "" || p.WWN != "" || p.Disk != "" }
 
+// MetadataParts returns the OSD's database and WAL, as far as it has them.
+func (o OSD) MetadataParts() []*Part {
+	return slices.DeleteFunc([]*Part{o.DB, o.WAL}, func(p *Part) bool { return p == nil })
+}
+
 // MetadataPart returns the OSD's database, or else its WAL, if that is on a different device than its
 // data; otherwise nil.
 func (o OSD) MetadataPart() *Part {
-	for _, p := range []*Part{o.DB, o.WAL} {
-		if p != nil && !SameDisk(*p, o.Data) {
+	for _, p := range o.MetadataParts() {
+		if !SameDisk(*p, o.Data) {
 			return p
 		}
 	}
@@ -94,10 +102,5 @@ func (o OSD) MetadataPart() *Part {
 
 // HasMetadataOn reports whether the OSD's database or WAL is on a device.
 func (o OSD) HasMetadataOn(device Part) bool {
-	for _, p := range []*Part{o.DB, o.WAL} {
-		if p != nil && SameDevice(*p, device) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(o.MetadataParts(), func(p *Part) bool { return SameDevice(*p, device) })
 }

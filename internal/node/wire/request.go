@@ -95,12 +95,9 @@ type Activate struct {
 }
 
 // Encode returns the value of Env. The same request gives the same bytes.
-func Encode(req any) (string, error) {
-	b, err := json.Marshal(req)
-	if err != nil {
-		return "", fmt.Errorf("encoding the node's request: %w", err)
-	}
-	return string(b), nil
+func Encode(req any) string {
+	encoded, _ := json.Marshal(req) // requests and results are plain data, which always encodes
+	return string(encoded)
 }
 
 // Decode reads the value of Env into req. Fields it does not know are an error:

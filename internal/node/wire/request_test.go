@@ -12,12 +12,8 @@ func TestRoundTrip(t *testing.T) {
 		Selection: Selection{Filter: "^sd[b-d]$", Named: []Named{{Ref: "sdb", Config: Config{OSDsPerDevice: 2}}}, Config: Config{DeviceClass: "hdd"}},
 		AllowLoop: true, Reserved: map[string]string{"/dev/sdz": "osd.5"},
 	}
-	s, err := Encode(in)
-	if err != nil {
-		t.Fatal(err)
-	}
 	var out Provision
-	if err := Decode(s, &out); err != nil {
+	if err := Decode(Encode(in), &out); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(in, out); diff != "" {

@@ -44,14 +44,6 @@ type Record struct {
 	CountedBy types.UID `json:"countedBy,omitempty"`
 }
 
-func (r Record) encode() string {
-	value, err := wire.Encode(r)
-	if err != nil {
-		panic(err) // it contains only plain values
-	}
-	return value
-}
-
 // RecordOf returns the record on a data PVC, or false if there is none or it describes another PVC.
 func RecordOf(pvc *corev1.PersistentVolumeClaim) (Record, bool) {
 	if pvc == nil || pvc.Labels[names.DeviceSetPVCIDLabel] == "" {

@@ -49,9 +49,6 @@ func (p *planner) refusedNodes(set Set, member Member) refusal {
 		result.all = len(result.hosts) == len(hosts)
 	}
 
-	if p.refusals == nil {
-		p.refusals = map[string]refusal{}
-	}
 	p.refusals[set.Name] = result
 	return result
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/pvctemplate"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -105,7 +106,7 @@ func (p *planner) setAside(pvc string) advice.Remedy {
 // Plan creates, prepares and expands the members of all sets, independently of each other. It deletes
 // only PVCs that were never bound. Its effects require PVCs, Jobs and Deployments that were read live.
 func Plan(cl *cephv1.CephCluster, observed Observed) Result {
-	p := &planner{Observed: observed, cl: cl}
+	p := &planner{Observed: observed, cl: cl, refusals: map[string]refusal{}}
 	p.deleteUnneededJobsAndKeys()
 	p.protect()
 	adopting := p.adopt()
@@ -215,7 +216,7 @@ func (p *planner) planSet(set Set) {
 			// The count includes all members now. Recording that allows a lower count to remove them later.
 			member.CountedBy = p.cl.UID
 			p.do(patch("counting", member.PVC, func(to *claim) {
-				metav1.SetMetaDataAnnotation(&to.ObjectMeta, names.PVCRecordAnnotation, member.encode())
+				metav1.SetMetaDataAnnotation(&to.ObjectMeta, names.PVCRecordAnnotation, wire.Encode(member.Record))
 			}))
 		case p.expand(set, member):
 			continue // its PVCs are being patched

@@ -81,11 +81,7 @@ func (p *planner) prepare(set Set, member Member) {
 	}
 
 	refused := p.refusedNodes(set, member)
-	want, err := p.buildPrepareJob(set, member, refused.hosts)
-	if err != nil {
-		report(&p.Broken, "%v", err)
-		return
-	}
+	want := p.buildPrepareJob(set, member, refused.hosts)
 
 	// No report was recorded above. A Job that has succeeded has therefore lost its pod, and with it the report.
 	_, succeeded, _ := kube.JobEnd(job)
@@ -198,7 +194,7 @@ func describeUnbound(pvcs []*claim) string {
 }
 
 // buildPrepareJob builds the desired prepare Job of a member. refused holds the hostname labels of the nodes that it must avoid.
-func (p *planner) buildPrepareJob(set Set, member Member, refused []string) (*batchv1.Job, error) {
+func (p *planner) buildPrepareJob(set Set, member Member, refused []string) *batchv1.Job {
 	volumes := *member.Volumes
 	req := wire.PreparePVC{
 		PVCs:        volumes.PVCs,

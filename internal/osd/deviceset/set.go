@@ -45,11 +45,7 @@ func (s Set) Refusal(refuse func(*corev1.PersistentVolumeClaim) string) string {
 
 // hash identifies the settings with which new members are created. It is the value of Record.Template.
 func (s Set) hash() string {
-	value, err := wire.Encode([]any{s.Templates, s.Portable, s.Encrypted})
-	if err != nil {
-		panic(err) // it was decoded from JSON
-	}
-	return names.Hash(value)[:16]
+	return names.Hash(wire.Encode([]any{s.Templates, s.Portable, s.Encrypted}))[:16]
 }
 
 // newRecord returns the record of a new member. Its PVC names end with a hash of seed, so that no
@@ -92,7 +88,7 @@ func describe(pvc *corev1.PersistentVolumeClaim, record Record) {
 		metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, names.DataPVCAnnotation, record.Volumes.Data)
 		return
 	}
-	metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, names.PVCRecordAnnotation, record.encode())
+	metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, names.PVCRecordAnnotation, wire.Encode(record))
 	pvc.Labels["encrypted"] = strconv.FormatBool(record.Encrypted)
 }
 

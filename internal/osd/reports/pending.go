@@ -1,7 +1,7 @@
 package reports
 
 import (
-	"encoding/json"
+	"maps"
 	"slices"
 
 	"github.com/castellan-storage/castellan/internal/names"
@@ -23,21 +23,15 @@ func PendingHash(slots []wire.Pending) string {
 	if len(slots) == 0 {
 		return ""
 	}
-	encoded, err := json.Marshal(ScanInput(slots))
-	if err != nil {
-		panic("encoding pending slots: " + err.Error()) // they are plain values
-	}
-	return names.Hash(string(encoded))[:16]
+	return names.Hash(wire.Encode(ScanInput(slots)))[:16]
 }
 
 // PreservedLabels returns the labels of a status ConfigMap that the next Job to write it must keep. Those are all but app and
 // status, which every report has.
 func PreservedLabels(labels map[string]string) map[string]string {
 	preserved := map[string]string{}
-	for key, value := range labels {
-		if key != "app" && key != "status" {
-			preserved[key] = value
-		}
-	}
+	maps.Copy(preserved, labels)
+	delete(preserved, "app")
+	delete(preserved, "status")
 	return preserved
 }

@@ -193,11 +193,10 @@ func (w world) osdPod() corev1.PodSpec {
 }
 
 func (w world) preparePod() corev1.PodSpec {
-	job, err := spec.Job(podspec.Cluster{}, spec.Prepare{Host: "a", User: spec.PrepareUser(w.cluster)})
+	job := spec.Job(podspec.Cluster{}, spec.Prepare{Host: "a", User: spec.PrepareUser(w.cluster)})
 	if set := spec.SetOf(w.cluster, "s"); set != nil {
-		job, err = spec.PVCJob(podspec.Cluster{}, w.cluster, set, &wire.Volumes{}, wire.PreparePVC{})
+		job = spec.PVCJob(podspec.Cluster{}, w.cluster, set, &wire.Volumes{}, wire.PreparePVC{})
 	}
-	w.check(err)
 	return job.Spec.Template.Spec
 }
 

@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"errors"
 	"slices"
 	"testing"
 
@@ -13,11 +12,8 @@ import (
 
 // Every container that runs LVM commands must mount the host's lock directory, or its commands would not exclude the host's.
 func TestPodsShareTheHostsLVMLocks(t *testing.T) {
-	prepare, prepareErr := Job(podspec.Cluster{}, Prepare{})
-	replace, replaceErr := NodeJobOf(podspec.Cluster{}, NodeJob{Command: "replace"})
-	if err := errors.Join(prepareErr, replaceErr); err != nil {
-		t.Fatal(err)
-	}
+	prepare := Job(podspec.Cluster{}, Prepare{})
+	replace := NodeJobOf(podspec.Cluster{}, NodeJob{Command: "replace"})
 	osd := Deployment(podspec.Cluster{}, OSD{Record: wire.OSD{Mode: "lvm"}}, podspec.User{})
 
 	podOfContainer := map[string]corev1.PodSpec{"provision": prepare.Spec.Template.Spec, "replace": replace.Spec.Template.Spec, "activate": osd.Spec.Template.Spec}

@@ -189,13 +189,10 @@ func onPVCs(cluster podspec.Cluster, pod *corev1.PodSpec, osd OSD) {
 func PVCJob(
 	podInputs podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageClassDeviceSet,
 	volumes *wire.Volumes, req wire.PreparePVC, refused ...string,
-) (*batchv1.Job, error) {
+) *batchv1.Job {
 	user := PrepareUser(cluster)
 	name := JobName(volumes.Data)
-	pod, err := preparePod(podInputs, "prepare-pvc", req, user)
-	if err != nil {
-		return nil, err
-	}
+	pod := preparePod(podInputs, "prepare-pvc", req, user)
 
 	AttachPVCs(&pod, volumes.PVCs)
 	if req.Encrypted {
@@ -231,7 +228,7 @@ func PVCJob(
 	job := podspec.Job(podInputs, name, labels, pod, user, retries, PrepareDeadline)
 	job.Spec.PodReplacementPolicy = new(batchv1.Failed) // two pods must not write at once
 	job.Labels[names.RequestLabel] = pods.Hash(job.Spec.Template, podInputs.NodeImage)
-	return job, nil
+	return job
 }
 
 // rookVolumes completes the record of an OSD that Rook runs on PVCs. It leaves record.Volumes nil unless it

@@ -42,10 +42,7 @@ func TestDefaultSpread(t *testing.T) {
 		record := wire.OSD{Volumes: &wire.Volumes{Set: "set1", Portable: portable}}
 		return Deployment(podInputs, OSD{Record: record, Set: SetPodOf(cluster, "set1", nil)}, podspec.User{}).Spec.Template
 	}
-	job, err := PVCJob(podInputs, cluster, &cephv1.StorageClassDeviceSet{Name: "set1"}, &wire.Volumes{}, wire.PreparePVC{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	job := PVCJob(podInputs, cluster, &cephv1.StorageClassDeviceSet{Name: "set1"}, &wire.Volumes{}, wire.PreparePVC{})
 	preparePod := job.Spec.Template
 
 	// A portable OSD must prefer a node with a few prepare pods to a node with another OSD.

@@ -162,17 +162,14 @@ type NodeJob struct {
 func JobUUID(j *batchv1.Job) string { return j.Labels[names.OSDUUIDLabel] }
 
 // NodeJobOf builds the Job that nodeJob describes. Like the prepare Job, it mounts the host's devices.
-func NodeJobOf(cluster podspec.Cluster, nodeJob NodeJob) (*batchv1.Job, error) {
+func NodeJobOf(cluster podspec.Cluster, nodeJob NodeJob) *batchv1.Job {
 	// mountLinks changes paths in the request, so it has to run before the request is encoded.
 	var linkVolumes []corev1.Volume
 	var linkMounts []corev1.VolumeMount
 	if nodeJob.Volumes != nil {
 		linkVolumes, linkMounts = mountLinks(nodeJob.Volumes)
 	}
-	request, err := wire.Encode(nodeJob.Request)
-	if err != nil {
-		return nil, err
-	}
+	request := wire.Encode(nodeJob.Request)
 
 	labels := map[string]string{"app": nodeJob.App, names.ClusterLabel: cluster.Namespace}
 	if nodeJob.UUID != "" {
@@ -219,7 +216,7 @@ func NodeJobOf(cluster podspec.Cluster, nodeJob NodeJob) (*batchv1.Job, error) {
 	cordon := []corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists}}
 	tolerations := append(cordon, nodeJob.User.Placement.Tolerations...)
 	podspec.Place(&pod, cephv1.Placement{Tolerations: tolerations})
-	return podspec.Job(cluster, nodeJob.Name, labels, pod, nodeJob.User, nodeJob.Retries, nodeJob.Deadline), nil
+	return podspec.Job(cluster, nodeJob.Name, labels, pod, nodeJob.User, nodeJob.Retries, nodeJob.Deadline)
 }
 
 // HostOf returns the hostname label of the node an OSD's Deployment is pinned to.

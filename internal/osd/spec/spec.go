@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -100,12 +100,7 @@ func RequestHash(req wire.Provision, reason string) string {
 	req.Occupants = nil
 	req.Volumes = nil
 
-	encoded, err := json.Marshal(req)
-	if err != nil {
-		// Unreachable: a request contains only plain values.
-		panic("encoding a request: " + err.Error())
-	}
-	sum := sha256.Sum256(append(encoded, reason...))
+	sum := sha256.Sum256([]byte(wire.Encode(req) + reason))
 	return hex.EncodeToString(sum[:8])
 }
 
@@ -119,13 +114,10 @@ type Prepare struct {
 
 // Job builds a node's prepare Job. It has access to all of the node's devices. Its credentials are
 // the bootstrap key and a ServiceAccount token for storing its report.
-func Job(cluster podspec.Cluster, prepare Prepare) (*batchv1.Job, error) {
+func Job(cluster podspec.Cluster, prepare Prepare) *batchv1.Job {
 	// mountLinks changes paths in the request, so it has to run before preparePod encodes the request.
 	volumes, mounts := mountLinks(&prepare.Request.Volumes)
-	pod, err := preparePod(cluster, "provision", prepare.Request, prepare.User)
-	if err != nil {
-		return nil, err
-	}
+	pod := preparePod(cluster, "provision", prepare.Request, prepare.User)
 
 	pod.Volumes = append(pod.Volumes, volumes...)
 	pod.Containers[0].VolumeMounts = append(pod.Containers[0].VolumeMounts, mounts...)
@@ -141,12 +133,11 @@ func Job(cluster podspec.Cluster, prepare Prepare) (*batchv1.Job, error) {
 
 	const retries = 2
 	job := podspec.Job(cluster, JobName(prepare.Node), labels, pod, prepare.User, retries, prepareDeadline(prepare.Request.Selection))
-	return podspec.WritesDisks(job), nil
+	return podspec.WritesDisks(job)
 }
 
 // preparePod returns a pod that creates OSDs with a castellan-node command.
-func preparePod(cluster podspec.Cluster, command string, request any, user podspec.User) (corev1.PodSpec, error) {
-	value, err := wire.Encode(request)
+func preparePod(cluster podspec.Cluster, command string, request any, user podspec.User) corev1.PodSpec {
 	return corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount,
 		HostNetwork:    cluster.HostNetwork,
@@ -154,7 +145,7 @@ func preparePod(cluster podspec.Cluster, command string, request any, user podsp
 		InitContainers: []corev1.Container{podspec.CopyBin(cluster)},
 		Containers: []corev1.Container{{
 			Name: "provision", Image: cluster.CephImage, ImagePullPolicy: cluster.PullPolicy, Command: []string{podspec.Bin, command},
-			Env:             append([]corev1.EnvVar{{Name: wire.Env, Value: value}}, podspec.MonEnv()...),
+			Env:             append([]corev1.EnvVar{{Name: wire.Env, Value: wire.Encode(request)}}, podspec.MonEnv()...),
 			Resources:       user.Resources,
 			SecurityContext: privileged(),
 			VolumeMounts: append(DeviceMounts(),
@@ -175,7 +166,7 @@ func preparePod(cluster podspec.Cluster, command string, request any, user podsp
 				SecretName: BootstrapSecret, DefaultMode: new(int32(0o400)), Items: []corev1.KeyToPath{{Key: "keyring", Path: "ceph.keyring"}},
 			}},
 		),
-	}, err
+	}
 }
 
 // privileged is required because the device cgroup denies unprivileged containers access to host
@@ -255,15 +246,6 @@ func Deployment(cluster podspec.Cluster, osd OSD, user podspec.User) *appsv1.Dep
 		request.PVCs = &volumes.PVCs
 		request.Encrypted = osd.Record.Encrypted
 	}
-	encodedRequest, err := wire.Encode(request)
-	if err != nil {
-		panic("encoding a request: " + err.Error()) // it contains only plain values
-	}
-
-	record, err := json.Marshal(osd.Record)
-	if err != nil {
-		panic("encoding a record: " + err.Error()) // it contains only plain values
-	}
 
 	mounts := append(podspec.Mounts(daemon), DeviceMounts()...)
 	env := append(podspec.Env(cluster), podspec.FieldEnv("ROOK_POD_IP", "status.podIP"))
@@ -272,7 +254,7 @@ func Deployment(cluster podspec.Cluster, osd OSD, user podspec.User) *appsv1.Dep
 		// take longer to start than to run.
 		Name: "activate", Image: cluster.CephImage, ImagePullPolicy: cluster.PullPolicy,
 		Command:      append([]string{podspec.Bin, "activate"}, podspec.SharedDirs()...),
-		Env:          append([]corev1.EnvVar{{Name: wire.Env, Value: encodedRequest}}, env...),
+		Env:          append([]corev1.EnvVar{{Name: wire.Env, Value: wire.Encode(request)}}, env...),
 		VolumeMounts: mounts, SecurityContext: privileged(),
 	}
 
@@ -291,10 +273,7 @@ func Deployment(cluster podspec.Cluster, osd OSD, user podspec.User) *appsv1.Dep
 
 	deployment := podspec.Deployment(cluster, daemon, pod, user)
 	addLabels(deployment, osd)
-	if deployment.Annotations == nil {
-		deployment.Annotations = map[string]string{}
-	}
-	deployment.Annotations[names.OSDRecordAnnotation] = string(record)
+	metav1.SetMetaDataAnnotation(&deployment.ObjectMeta, names.OSDRecordAnnotation, wire.Encode(osd.Record))
 	deployment.Annotations[names.CrushLocationAnnotation] = osd.Location
 	return deployment
 }
@@ -331,10 +310,8 @@ func addLabels(deployment *appsv1.Deployment, osd OSD) {
 	}
 	maps.Copy(added, topology(osd.Location))
 
-	for k, v := range added {
-		deployment.Labels[k] = v
-		deployment.Spec.Template.Labels[k] = v
-	}
+	maps.Copy(deployment.Labels, added)
+	maps.Copy(deployment.Spec.Template.Labels, added)
 	deployment.Spec.Selector.MatchLabels = map[string]string{"app": App, names.ClusterLabel: deployment.Namespace, names.OSDIDLabel: id}
 }
 

@@ -160,10 +160,7 @@ func (w *World) pvcJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) err
 		}
 	}
 	if pod.Status.Phase = corev1.PodFailed; d.OSD != nil && d.OSD.FSID == req.FSID && (d.OSD.UUID == req.UUID || req.Adopt) {
-		report, err := wire.Encode(wire.OSD{ID: d.OSD.ID, UUID: d.OSD.UUID, FSID: d.OSD.FSID, Mode: "raw", Encrypted: d.Encrypted, DeviceClass: req.DeviceClass, Data: wire.Part{Size: d.Size}})
-		if err != nil {
-			return err
-		}
+		report := wire.Encode(wire.OSD{ID: d.OSD.ID, UUID: d.OSD.UUID, FSID: d.OSD.FSID, Mode: "raw", Encrypted: d.Encrypted, DeviceClass: req.DeviceClass, Data: wire.Part{Size: d.Size}})
 		pod.Status.Phase, end = corev1.PodSucceeded, corev1.ContainerStateTerminated{Message: report}
 	}
 	if err := w.ended(ctx, pod, corev1.ContainerStatus{State: corev1.ContainerState{Terminated: &end}}); err != nil {

@@ -265,10 +265,7 @@ func (w *World) makeJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod, no
 	osds, _ := provision.ActiveOSDs(node.scan(), req.FSID, append(req.Pending, wire.Pending{OSD: req.OSD, UUID: req.OldUUID}))
 	w.mu.Unlock()
 	report.OSDs = osds
-	m, merr := statusmap.Map(statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}, report)
-	if merr != nil {
-		return merr
-	}
+	m := statusmap.Map(statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}, report)
 	data, _ := m["data"].(map[string]any)
 	b, _ := json.Marshal(replaced)
 	data[wire.ReplacedKey], data[wire.ReplacedKeyOf(req.OSD)] = string(b), string(b)

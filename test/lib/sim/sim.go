@@ -962,10 +962,7 @@ func (w *World) prepareJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 	if err != nil {
 		return err
 	}
-	m, err := statusmap.Map(statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}, report)
-	if err != nil {
-		return err
-	}
+	m := statusmap.Map(statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}, report)
 	if err := apply(ctx, w.c, m); err != nil {
 		return err
 	}

@@ -233,11 +233,7 @@ func buildJob(t *testing.T, change ...func(*cephv1.ClusterSpec)) *batchv1.Job {
 		f(spec)
 	}
 	h := Host{Name: "n1", Mons: []string{"a"}, OSDs: []task.OSD{{ID: 1, UUID: "5d358cd6-fd92-46c1-b670-f3fcd440f5b6"}}}
-	j, err := Job(c, h, Request(c, h, spec.CleanupPolicy.SanitizeDisks), spec)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return j
+	return Job(c, h, Request(c, h, spec.CleanupPolicy.SanitizeDisks), spec)
 }
 
 // The Job matches the golden file, uses no key and no shell, and has a name that fits even for a long host name.
@@ -387,9 +383,9 @@ func TestSkippedHostKeepsItsPVCs(t *testing.T) {
 func TestJobOfPVCs(t *testing.T) {
 	h := Host{Name: "data", Volumes: &wire.Volumes{Data: "data"}}
 	req := Request(podspec.Cluster{}, h, cephv1.SanitizeDisksSpec{})
-	job, err := Job(podspec.Cluster{}, h, req, &cephv1.ClusterSpec{})
-	if err != nil || req.PVCs == nil || job.Spec.Template.Spec.NodeSelector != nil {
-		t.Errorf("request %+v, error %v; want a request for PVCs and a Job without a node selector", req, err)
+	job := Job(podspec.Cluster{}, h, req, &cephv1.ClusterSpec{})
+	if req.PVCs == nil || job.Spec.Template.Spec.NodeSelector != nil {
+		t.Errorf("request %+v; want a request for PVCs and a Job without a node selector", req)
 	}
 }
 

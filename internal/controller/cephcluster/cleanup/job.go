@@ -54,11 +54,8 @@ func Request(cluster podspec.Cluster, host Host, sanitize cephv1.SanitizeDisksSp
 
 // Job builds the cleanup Job for one host. The pod mounts all host devices and the cluster's
 // dataDir. It has no Ceph key, no API token and no access to the daemons' network.
-func Job(cluster podspec.Cluster, host Host, req task.Request, spec *cephv1.ClusterSpec) (*batchv1.Job, error) {
-	value, err := wire.Encode(req)
-	if err != nil {
-		return nil, err
-	}
+func Job(cluster podspec.Cluster, host Host, req task.Request, spec *cephv1.ClusterSpec) *batchv1.Job {
+	value := wire.Encode(req)
 
 	user := podspec.UserOf(spec, cephv1.KeyCleanup, cephv1.ResourcesKeyCleanup)
 	user.Placement.Tolerations = append(user.Placement.Tolerations, spec.Placement[cephv1.KeyMonArbiter].Tolerations...)
@@ -118,7 +115,7 @@ func Job(cluster podspec.Cluster, host Host, req task.Request, spec *cephv1.Clus
 	// The hash of the request lets Progress recognize a Job that was created for another request.
 	sum := sha256.Sum256([]byte(value))
 	job.Annotations[names.RequestAnnotation] = hex.EncodeToString(sum[:8])
-	return podspec.WritesDisks(job), nil
+	return podspec.WritesDisks(job)
 }
 
 func hostPathVolume(name, path string, t *corev1.HostPathType) corev1.Volume {

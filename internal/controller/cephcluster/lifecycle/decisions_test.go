@@ -75,10 +75,7 @@ func (f *deletedCluster) decide(t *testing.T) string {
 
 	for name, status := range f.Cleaning {
 		host := f.Hosts[name]
-		job, err := cleanup.Job(observed.Cluster, host, cleanup.Request(observed.Cluster, host, f.Cluster.Spec.CleanupPolicy.SanitizeDisks), &f.Cluster.Spec)
-		if err != nil {
-			t.Fatal(err)
-		}
+		job := cleanup.Job(observed.Cluster, host, cleanup.Request(observed.Cluster, host, f.Cluster.Spec.CleanupPolicy.SanitizeDisks), &f.Cluster.Spec)
 		job.Status, observed.Deletion.Jobs[job.Name] = status, job
 	}
 

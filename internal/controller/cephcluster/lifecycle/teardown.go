@@ -641,11 +641,7 @@ func fencedByReplacement(workload kit.Object) bool {
 
 // cleanHosts runs a Job on each host and finishes the deletion when all have succeeded.
 func cleanHosts(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.Plan {
-	progress, err := planCleanupJobs(cl, observed, hosts)
-	if err != nil {
-		return kit.Plan{Err: err}
-	}
-
+	progress := planCleanupJobs(cl, observed, hosts)
 	if len(progress.busy)+len(progress.failing) == 0 {
 		return finishCleanup(cl, observed, hosts, progress)
 	}
@@ -666,7 +662,7 @@ type cleanupProgress struct {
 }
 
 // planCleanupJobs compares the cleanup Jobs with those that the hosts need.
-func planCleanupJobs(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) (cleanupProgress, error) {
+func planCleanupJobs(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) cleanupProgress {
 	deletion := observed.Deletion
 	hasNode := map[string]bool{}
 	for i := range deletion.Nodes {
@@ -677,11 +673,7 @@ func planCleanupJobs(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Ho
 	desiredJobs := map[string]bool{}
 	for _, name := range hosts.Names() {
 		host := hosts[name]
-		desired, err := cleanup.Job(observed.Cluster, host, cleanup.Request(observed.Cluster, host, cl.Spec.CleanupPolicy.SanitizeDisks), &cl.Spec)
-		if err != nil {
-			return cleanupProgress{}, fmt.Errorf("building the cleanup Job of host %s: %w", name, err)
-		}
-
+		desired := cleanup.Job(observed.Cluster, host, cleanup.Request(observed.Cluster, host, cl.Spec.CleanupPolicy.SanitizeDisks), &cl.Spec)
 		desiredJobs[desired.Name] = true
 		job := deletion.Jobs[desired.Name]
 		// A host with Volumes stands for the PVCs of one OSD, and is not the name of a node.
@@ -718,7 +710,7 @@ func planCleanupJobs(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Ho
 			progress.obsoleteJobs = append(progress.obsoleteJobs, jobs.Ref(deletion.Jobs[name]))
 		}
 	}
-	return progress, nil
+	return progress
 }
 
 // finishCleanup deletes the PVCs of the wiped OSDs, and finishes the deletion once their keys are gone too.

@@ -178,10 +178,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	c.readKeys(ctx, &observed)
 	for _, key := range observed.Keys {
 		if key.needsTest(observed.Desired) {
-			key.Proposed, err = json.Marshal(key.movedTo(observed.Desired))
-			if err != nil {
-				return observed, err
-			}
+			key.Proposed, _ = json.Marshal(key.movedTo(observed.Desired)) // plain data always encodes
 		}
 	}
 
@@ -300,8 +297,7 @@ func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, obser
 	}
 
 	for _, deployment := range slices.Concat(rook.deployments.Items, own.deployments.Items) {
-		id, err := spec.IDOf(&deployment)
-		if err != nil || deployment.Name != spec.Name(id) {
+		if _, err := spec.IDOf(&deployment); err != nil {
 			continue // not an OSD's own Deployment
 		}
 

@@ -33,6 +33,9 @@ func (k *key) rejected() bool {
 	return k.Stored.Current != "" && k.Secret.Annotations[names.KeyRejectedAnnotation] != ""
 }
 
+// doubted reports whether the stored key is not the recorded one, or has been rejected.
+func (k *key) doubted() bool { return !k.readable() || k.rejected() }
+
 // recordedKeyRejected reports whether the latest check rejected the very key that is recorded and stored.
 func (k *key) recordedKeyRejected() bool {
 	return k.rejected() && k.Stored.Reason == "" && k.Secret.Annotations[names.KeyRejectedAnnotation] == k.Stored.Current
@@ -60,8 +63,7 @@ func (k *key) checkJobName(now time.Time) string {
 
 	// A key that is in doubt is checked at once. Only the very key that was just rejected waits, or its Jobs would run without
 	// a pause.
-	doubted := k.Stored.Reason != "" || k.rejected()
-	due := now.Sub(checkedAt) >= checkPeriod || doubted
+	due := now.Sub(checkedAt) >= checkPeriod || k.doubted()
 	if k.Secret.Annotations[names.KeyRejectedAnnotation] == k.Stored.Current {
 		due = now.Sub(checkedAt) >= retryAfter
 	}
@@ -124,11 +126,10 @@ func (k *key) checkable() bool {
 
 	// A key in doubt is checked even if the OSD is not ready. The OSD may need a restart to become ready, and it is not
 	// restarted until its key has passed the check.
-	doubted := k.Stored.Reason != "" || k.rejected()
 	if k.running() {
 		return true
 	}
-	return k.podTriesBothKeys() && doubted
+	return k.podTriesBothKeys() && k.doubted()
 }
 
 // runningChecks counts the check Jobs that have not ended.

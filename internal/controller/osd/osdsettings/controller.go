@@ -51,11 +51,8 @@ func Options() kit.Options {
 // becameReadyOrChanged filters for OSDs that became ready or whose record or class changed.
 func becameReadyOrChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, wasDeployment := e.ObjectOld.(*appsv1.Deployment)
-		after, isDeployment := e.ObjectNew.(*appsv1.Deployment)
-		if !wasDeployment || !isDeployment {
-			return true
-		}
+		before := e.ObjectOld.(*appsv1.Deployment)
+		after := e.ObjectNew.(*appsv1.Deployment)
 
 		becameReady := before.Status.ReadyReplicas == 0 && after.Status.ReadyReplicas > 0
 		recordChanged := before.Annotations[names.OSDRecordAnnotation] != after.Annotations[names.OSDRecordAnnotation]

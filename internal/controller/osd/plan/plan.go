@@ -58,18 +58,18 @@ func decide(id int, osd inventory.OSD, mapRead bool) Decision {
 	records := osd.Disks
 	decision := Decision{ID: id}
 
-	if hasDeployment && workload.Replacing {
+	if workload.Replacing {
 		decision.Action = Leave
 		decision.Why = "its disk is being replaced"
 		return decision
 	}
-	if hasDeployment && workload.Skipped {
+	if workload.Skipped {
 		decision.Action = Leave
 		decision.Why = "its Deployment has the label " + names.DoNotReconcileLabel
 		return decision
 	}
 
-	if hasDeployment && workload.OnPVC {
+	if workload.OnPVC {
 		// A node's device scan also reports the PVCs that are attached to the node, as if they were its own disks. Those records are dropped.
 		records = slices.DeleteFunc(slices.Clone(records), func(r reports.Record) bool { return !r.OnPVC() && r.UUID == workload.Record.UUID })
 		adopted := workload.Record.OnPVC() && !workload.Record.Unscanned

@@ -225,7 +225,7 @@ func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan
 func replacements(observed OverviewState, published []cephv1.OSDReplacement) []cephv1.OSDReplacement {
 	var items []cephv1.OSDReplacement
 	for _, entry := range observed.Entries {
-		if entry.Action.Kind == plan.None || entry.Action.Phase == "" {
+		if !entry.isReported() {
 			continue
 		}
 
@@ -303,6 +303,9 @@ func trimToFit(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDRepla
 	return slices.DeleteFunc(list, func(r cephv1.OSDReplacement) bool { return omitted[r.ID] }),
 		slices.DeleteFunc(slices.Clone(entries), func(entry Entry) bool { return omitted[entry.State.ID] })
 }
+
+// isReported reports whether the entry appears in the status.
+func (e Entry) isReported() bool { return e.Action.Kind != plan.None && e.Action.Phase != "" }
 
 // problem returns the entry's next step or wait, as the status shows it.
 func (e Entry) problem() cephv1.Problem {
@@ -389,7 +392,7 @@ func condition(observed OverviewState, conditionType string) kit.Condition {
 	var refused, blocked []cephv1.Problem
 	var inProgress []string
 	for _, entry := range observed.Entries {
-		if entry.Action.Kind == plan.None || entry.Action.Phase == "" {
+		if !entry.isReported() {
 			continue
 		}
 		isRemoval := entry.State.Operation == spec.Remove

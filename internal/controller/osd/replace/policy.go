@@ -103,6 +103,11 @@ func migrationConfirmed(cl *cephv1.CephCluster) bool {
 	return cl.Spec.Storage.Migration.Confirmation == cephv1.MigrationConfirmation
 }
 
+// anyPolicyOn reports whether the spec asks for automatic migrations or removals.
+func anyPolicyOn(cl *cephv1.CephCluster) bool {
+	return migrationConfirmed(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
+}
+
 // autoRemovalEnabled reports whether failed OSDs are removed automatically. The setting purges OSDs here and did not in Rook, so
 // an inherited value is ignored: the operator must have seen the field unset once.
 func autoRemovalEnabled(cl *cephv1.CephCluster) bool {
@@ -126,10 +131,9 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	concernsPolicy := func(deployment appsv1.Deployment) bool {
 		annotations := deployment.Annotations
 		shrinking := shrink[deployment.Name] != "" || spec.Shrinking(&deployment)
-		policyOn := migrationConfirmed(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
 		autoRequested := annotations[names.RemoveAnnotation] == spec.AutoRemove || annotations[names.MigrateAnnotation] == spec.AutoMigrate
 		annotated := annotations[names.OSDOutSinceAnnotation] != "" || autoRequested
-		return shrinking || policyOn || annotated || concernsSwaps(cl, &deployment)
+		return shrinking || anyPolicyOn(cl) || annotated || concernsSwaps(cl, &deployment)
 	}
 	swapReported, err := c.anySwapReported(ctx, cl.Namespace)
 	if err != nil {
@@ -256,8 +260,15 @@ func readPolicyOSD(ctx context.Context, cl *cephv1.CephCluster, snapshot *view.V
 // failedOnReadyNode reports whether the OSD is down and out although its node could run it. The disks of a node
 // that is merely away are sound, and purging would discard their keys.
 func (o PolicyOSD) failedOnReadyNode() bool {
-	downAndOut := !bool(o.Up) && !bool(o.In)
-	return o.Intact && downAndOut && o.Liveness != plan.MayWork && o.NodeReadySince != nil && o.Excuse == nil
+	return o.downAndOut() && o.Liveness != plan.MayWork && o.NodeReadySince != nil && o.Excuse == nil
+}
+
+// downAndOut reports whether the OSD that the Deployment was made for is down and out.
+func (o PolicyOSD) downAndOut() bool { return o.Intact && !bool(o.Up) && !bool(o.In) }
+
+// skippedByUser reports whether the user, and not a replacement, has set the do-not-reconcile label.
+func (o PolicyOSD) skippedByUser() bool {
+	return kube.Skipped(o.Deployment) && !spec.Replacing(o.Deployment.Annotations)
 }
 
 // availableToPolicy reports whether the OSD is neither part of an operation nor paused or stopped by the user.
@@ -277,12 +288,14 @@ func (o PolicyOSD) annotate(what, annotation string, value *string) kit.Action {
 }
 
 // shouldWithdraw reports whether the OSD has the automatic request op with the given value, and that request is to be withdrawn.
-// It is withdrawn if it is no longer wanted, or if the user has requested another operation, unless it is too late to cancel.
 func (o PolicyOSD) shouldWithdraw(op spec.Operation, value string, wanted bool) bool {
+	return o.Deployment.Annotations[op.Annotation()] == value && o.requestLapses(wanted)
+}
+
+// requestLapses reports whether an automatic request is to be withdrawn. That is so if it is no longer wanted, or if the user
+// has requested another operation, unless it is too late to cancel.
+func (o PolicyOSD) requestLapses(wanted bool) bool {
 	annotations := o.Deployment.Annotations
-	if annotations[op.Annotation()] != value {
-		return false
-	}
 
 	cancellable := o.Intact || !spec.Replacing(annotations)
 	superseded := len(spec.Requests(annotations)) > 1
@@ -301,8 +314,8 @@ func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold string
 
 	// The order matters. A withdrawal comes before any request, so that a request whose cause is gone never stands.
 	switch {
-	case kube.Skipped(deployment) && !spec.Replacing(deployment.Annotations):
-		return nil // the user has set the do-not-reconcile label
+	case o.skippedByUser():
+		return nil
 	case o.shouldWithdraw(spec.Remove, spec.AutoRemove, autoRemovable && o.Liveness == plan.Dead):
 		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
 	case o.shouldWithdraw(spec.Migrate, spec.AutoMigrate, o.Migrate):
@@ -354,9 +367,8 @@ func (*Policy) Plan(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	}
 
 	// No event marks the end of autoRemoveAfter, and Ceph is not watched, so the controller polls.
-	policyOn := migrationConfirmed(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
 	swapped := slices.ContainsFunc(observed.OSDs, func(o PolicyOSD) bool { return o.Swap.Found != nil })
-	if result.Next == 0 && (policyOn || swapped) {
+	if result.Next == 0 && (anyPolicyOn(cl) || swapped) {
 		result.Next = time.Minute
 	}
 	return result
@@ -386,8 +398,7 @@ func removalCondition(cl *cephv1.CephCluster, observed PolicyState) kit.Conditio
 	var kept []cephv1.Problem
 	for _, osd := range observed.OSDs {
 		cause := cmp.Or(heldBy, osd.Excuse)
-		downAndOut := !bool(osd.Up) && !bool(osd.In)
-		if !osd.Intact || !osd.availableToPolicy() || !downAndOut || cause == nil {
+		if !osd.downAndOut() || !osd.availableToPolicy() || cause == nil {
 			continue
 		}
 

@@ -61,7 +61,7 @@ func Options() kit.Options {
 			{Object: &appsv1.Deployment{}, Map: index.toSet, When: kube.Changed()},
 			{Object: &batchv1.Job{}, Map: index.ofJob, When: kube.Changed()},
 			{Object: &corev1.Pod{}, Map: ofPod, When: kube.Changed()},
-			{Object: &corev1.ConfigMap{}, Map: index.ofReport, When: kube.Changed()},
+			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp(spec.App, index.toAllInNamespace), When: kube.Changed()},
 			{Object: &cephv1.CephCluster{}, Map: index.toAllInNamespace, When: kube.SpecChanged()},
 			deviceset.Watch(index.toAllInNamespace),
 		},
@@ -154,14 +154,6 @@ func ofPod(ctx context.Context, cache client.Reader, obj client.Object) []kit.Ke
 		return nil
 	}
 	return toSelf(ctx, cache, &deployment)
-}
-
-// ofReport maps a node's status ConfigMap to all replacements in its namespace.
-func (x *replacementIndex) ofReport(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	if obj.GetLabels()["app"] != spec.App {
-		return nil
-	}
-	return x.toAllInNamespace(ctx, cache, obj)
 }
 
 // New implements kit.Controller.

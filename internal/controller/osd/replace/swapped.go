@@ -58,17 +58,18 @@ func isDevicePath(path string) bool { return strings.HasPrefix(path, "/dev/") &&
 // toSwappingClusters maps an object to the clusters of its namespace that have spec.storage.replaceSwappedDisks.
 func toSwappingClusters(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	return slices.DeleteFunc(kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, obj.GetNamespace()), func(key kit.Key) bool {
-		cl, err := kube.Lookup[cephv1.CephCluster](ctx, cache, key)
-		return err == nil && cl != nil && !cl.Spec.Storage.ReplaceSwappedDisks
+		cl, _ := kube.Lookup[cephv1.CephCluster](ctx, cache, key) // a cluster that cannot be read is reconciled
+		return cl != nil && !cl.Spec.Storage.ReplaceSwappedDisks
 	})
 }
 
 // readinessChanged filters the updates of Deployments for those in which a pod has become ready or unready.
 func readinessChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e ctrlevent.UpdateEvent) bool {
-		before, wasDeployment := e.ObjectOld.(*appsv1.Deployment)
-		after, isDeployment := e.ObjectNew.(*appsv1.Deployment)
-		return wasDeployment && isDeployment && before.Status.ReadyReplicas != after.Status.ReadyReplicas
+		before := e.ObjectOld.(*appsv1.Deployment)
+		after := e.ObjectNew.(*appsv1.Deployment)
+
+		return before.Status.ReadyReplicas != after.Status.ReadyReplicas
 	}}
 }
 
@@ -231,9 +232,7 @@ func (o PolicyOSD) nextSwapChange(cl *cephv1.CephCluster) kit.Action {
 	automaticRequest := spec.SwapRequest(annotations)
 	causeGone := !cl.Spec.Storage.ReplaceSwappedDisks || o.Swap.Runs
 	contradicted := o.Liveness == plan.MayWork
-	superseded := len(spec.Requests(annotations)) > 1
-	unneeded := causeGone || contradicted || superseded
-	cancellable := o.Intact || !spec.Replacing(annotations)
+	wanted := !causeGone && !contradicted
 
 	// The new disk is recorded even if the user has made the request. Otherwise, after a cancellation, the operator would take the
 	// same swap for a new one, and request the replacement again.
@@ -245,9 +244,9 @@ func (o PolicyOSD) nextSwapChange(cl *cephv1.CephCluster) kit.Action {
 
 	// As in nextChange, a withdrawal comes before any request.
 	switch {
-	case kube.Skipped(deployment) && !spec.Replacing(annotations):
-		return nil // the user has set the do-not-reconcile label
-	case automaticRequest != "" && cancellable && unneeded:
+	case o.skippedByUser():
+		return nil
+	case automaticRequest != "" && o.requestLapses(wanted):
 		return Patch(deployment, o.ID, "withdrawing its replacement", func(deployment *appsv1.Deployment) {
 			delete(deployment.Annotations, automaticRequest)
 			delete(deployment.Annotations, names.SwappedDiskAnnotation)

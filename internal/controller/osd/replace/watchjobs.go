@@ -1,7 +1,6 @@
 package replace
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -121,12 +120,9 @@ func buildWatchJob(cl *cephv1.CephCluster, observed OverviewState, node string, 
 	// The pod can sleep for days, so it reserves little. It keeps the user's limits, which a quota may require.
 	user.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("16Mi")}
 
-	job, err := spec.NodeJobOf(observed.Cluster, spec.NodeJob{
+	job := spec.NodeJobOf(observed.Cluster, spec.NodeJob{
 		Name: spec.WatchName(node), App: spec.WatchApp, Host: observed.Hosts[node], Command: "watch", Request: req, User: user, Retries: 6,
 	})
-	if err != nil {
-		return nil, fmt.Errorf("building the Job that watches the disks of node %s: %w", node, err)
-	}
 
 	// The Job has no deadline, and with the restart policy Never, a reboot could leave its pod pending for good. See
 	// diagnose.LostSandbox.

@@ -37,7 +37,7 @@ const (
 
 // planNode adds to plan the creation or deletion of a node's prepare Job, if one is due. It returns the node's state and, unless
 // it is done, what it waits for.
-func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, plan *kit.Plan) (nodeState, cephv1.Problem, error) {
+func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, plan *kit.Plan) (nodeState, cephv1.Problem) {
 	request, hash := requestFor(cl, observed, node)
 	report := observed.Reports[node.Name]
 	job := observed.Jobs[node.Name]
@@ -49,8 +49,7 @@ func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, pl
 	// The order of the cases matters: after this switch, the node has a Job.
 	switch {
 	case completed && !running:
-		state, problem := evaluateCompletedScan(cl, observed, node, request)
-		return state, problem, nil
+		return evaluateCompletedScan(cl, observed, node, request)
 	case !running && observed.Preparing[node.Host]:
 		return busy("a new disk of an OSD is being prepared")
 	case job == nil:
@@ -83,13 +82,13 @@ func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, pl
 		return busy("its prepare Job is done, and is being deleted to stop container " + run.Sidecar)
 	case run.State == jobs.Failed:
 		showDevices := advice.Do("see why each device was used or skipped").Plugin(cl.Namespace, "status --devices")
-		return nodeBroken, cephv1.Problem{Message: describeFailedJob(report, job, completed || failed), Remedy: showDevices}, nil
+		return nodeBroken, cephv1.Problem{Message: describeFailedJob(report, job, completed || failed), Remedy: showDevices}
 	case observed.Resolved.Waiting[node.Name] != "":
-		return nodeUnavailable, unavailableNode(observed, node), nil
+		return nodeUnavailable, unavailableNode(observed, node)
 	case run.Stuck:
-		return nodeBroken, *run.Problem, nil
+		return nodeBroken, *run.Problem
 	case report.Lingering(job) != "":
-		return nodeBusy, cephv1.Problem{Message: report.Lingering(job), Remedy: spec.StalledRemedy}, nil
+		return nodeBusy, cephv1.Problem{Message: report.Lingering(job), Remedy: spec.StalledRemedy}
 	}
 	return busy(describeRunningJob(job, hash, observed.Now))
 }
@@ -138,8 +137,8 @@ func missingDeviceRemedy(cl *cephv1.CephCluster, report Report) advice.Remedy {
 }
 
 // busy returns the result of planNode for a node whose provisioning is in progress.
-func busy(message string) (nodeState, cephv1.Problem, error) {
-	return nodeBusy, cephv1.Problem{Message: message}, nil
+func busy(message string) (nodeState, cephv1.Problem) {
+	return nodeBusy, cephv1.Problem{Message: message}
 }
 
 // unavailableNode returns the problem of a node that accepts no pods.
@@ -153,9 +152,9 @@ func unavailableNode(observed Observed, node selection.Node) cephv1.Problem {
 // startPrepareJob creates a node's Job unless something prevents it.
 func startPrepareJob(
 	cl *cephv1.CephCluster, observed Observed, node selection.Node, request wire.Provision, plan *kit.Plan,
-) (nodeState, cephv1.Problem, error) {
+) (nodeState, cephv1.Problem) {
 	if observed.Resolved.Waiting[node.Name] != "" {
-		return nodeUnavailable, unavailableNode(observed, node), nil
+		return nodeUnavailable, unavailableNode(observed, node)
 	}
 	if why := observed.UnknownSlots[node.Host]; why != "" {
 		plan.Next = 2 * time.Second // poll: destroying an OSD triggers no watch event
@@ -167,10 +166,7 @@ func startPrepareJob(
 	}
 
 	user := spec.PrepareUser(&cl.Spec)
-	job, err := spec.Job(observed.Cluster, spec.Prepare{Node: node.Name, Host: node.Host, Request: request, User: user})
-	if err != nil {
-		return nodeBroken, cephv1.Problem{}, fmt.Errorf("building the prepare Job of node %s: %w", node.Name, err)
-	}
+	job := spec.Job(observed.Cluster, spec.Prepare{Node: node.Name, Host: node.Host, Request: request, User: user})
 
 	// On a host with OSDs, a slot may have become free since the cache was read. The scan could then turn the replacement
 	// disk into a new OSD, so the slots are checked live first.

@@ -112,12 +112,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	// of the replacement, and not as a provisioning failure.
 	var results outcome
 	for _, node := range observed.Resolved.Nodes {
-		state, problem, err := planNode(cl, observed, node, &plan)
-		if err != nil {
-			plan.Err = err
-			return plan
-		}
-
+		state, problem := planNode(cl, observed, node, &plan)
 		problem.Subject = "node/" + node.Name
 		replacing := osdsBeingReplaced(observed, node)
 		hasProblem := state == nodeBroken || state == nodeMissingDevices || state == nodeUnavailable

@@ -29,8 +29,9 @@ func TestStuckPrepareJob(t *testing.T) {
 		Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}, DeviceHashes: map[string]string{},
 	}
 	var plan kit.Plan
-	if _, _, err := planNode(cl, observed, node, &plan); err != nil || len(plan.Create) != 1 {
-		t.Fatalf("plan = %s, %v; want one new Job", plan, err)
+	planNode(cl, observed, node, &plan)
+	if len(plan.Create) != 1 {
+		t.Fatalf("plan = %s; want one new Job", plan)
 	}
 	job, ok := plan.Create[0].(*batchv1.Job)
 	if !ok || job.Spec.ActiveDeadlineSeconds == nil || *job.Spec.ActiveDeadlineSeconds != int64(spec.PrepareDeadline.Seconds()) {
@@ -41,9 +42,9 @@ func TestStuckPrepareJob(t *testing.T) {
 	expectState := func(want nodeState, message ...string) {
 		t.Helper()
 		var plan kit.Plan
-		state, why, err := planNode(cl, observed, node, &plan)
-		if err != nil || state != want || len(plan.Delete)+len(plan.Create) != 0 {
-			t.Errorf("state = %v (%q, %v), plan = %s; want state %v and no change", state, why, err, plan, want)
+		state, why := planNode(cl, observed, node, &plan)
+		if state != want || len(plan.Delete)+len(plan.Create) != 0 {
+			t.Errorf("state = %v (%q), plan = %s; want state %v and no change", state, why, plan, want)
 		}
 		for _, s := range message {
 			if !strings.Contains(why.String(), s) {
@@ -58,8 +59,9 @@ func TestStuckPrepareJob(t *testing.T) {
 	cl.Spec.Annotations, job.Status.Active = cephv1.AnnotationsSpec{"all": {"owner": "me"}}, 1
 	expectState(nodeBusy, "scanning devices")
 	job.Status.Active = 0
-	if _, _, err := planNode(cl, observed, node, &plan); err != nil || len(plan.Delete) != 1 {
-		t.Errorf("plan = %s, %v; want the Job without a pod to be deleted", plan, err)
+	planNode(cl, observed, node, &plan)
+	if len(plan.Delete) != 1 {
+		t.Errorf("plan = %s; want the Job without a pod to be deleted", plan)
 	}
 	cl.Spec.Annotations = nil
 	observed.Pods = map[string][]corev1.Pod{"n1": {{
@@ -72,8 +74,8 @@ func TestStuckPrepareJob(t *testing.T) {
 	// When the request changes, a Job that never started is deleted immediately.
 	job.Labels[names.RequestLabel] = "old"
 	plan = kit.Plan{}
-	if state, _, err := planNode(cl, observed, node, &plan); err != nil || state != nodeBusy || len(plan.Delete) != 1 {
-		t.Errorf("state = %v, %v, plan = %s; want a busy node whose Job is deleted", state, err, plan)
+	if state, _ := planNode(cl, observed, node, &plan); state != nodeBusy || len(plan.Delete) != 1 {
+		t.Errorf("state = %v, plan = %s; want a busy node whose Job is deleted", state, plan)
 	}
 }
 
@@ -84,17 +86,18 @@ func TestMissingDevice(t *testing.T) {
 	node := selection.Node{Name: "n1", Host: "n1"}
 	observed := Observed{Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}}
 	var plan kit.Plan
-	if _, _, err := planNode(cl, observed, node, &plan); err != nil || len(plan.Create) != 1 {
-		t.Fatalf("plan = %s, %v; want one new Job", plan, err)
+	planNode(cl, observed, node, &plan)
+	if len(plan.Create) != 1 {
+		t.Fatalf("plan = %s; want one new Job", plan)
 	}
 	observed.Reports["n1"] = ReadReport(&corev1.ConfigMap{
 		Labels: map[string]string{names.RequestLabel: plan.Create[0].GetLabels()[names.RequestLabel]},
 		Data:   map[string]string{"status": `{"status":"completed"}`, "problems": "[]", "devices": `[{"path":"/dev/sdb","reason":"NotSelected"},{"path":"/dev/nowhere","reason":"NoSuchDevice"}]`},
 	})
 	plan = kit.Plan{}
-	state, why, err := planNode(cl, observed, node, &plan)
-	if err != nil || state != nodeMissingDevices || !strings.Contains(why.String(), "spec.storage.nodes[0].devices: the node has no device /dev/nowhere") {
-		t.Errorf("state = %v (%q, %v), want nodeMissingDevices with the field and the device", state, why, err)
+	state, why := planNode(cl, observed, node, &plan)
+	if state != nodeMissingDevices || !strings.Contains(why.String(), "spec.storage.nodes[0].devices: the node has no device /dev/nowhere") {
+		t.Errorf("state = %v (%q), want nodeMissingDevices with the field and the device", state, why)
 	}
 }
 
@@ -110,10 +113,7 @@ func TestReinstalledNodeIsRescanned(t *testing.T) {
 		n.Status.NodeInfo.MachineID = machine
 		observed.Resolved = selection.Resolve(&cl.Spec, []corev1.Node{n}, corev1.LabelHostname)
 		var p kit.Plan
-		state, _, err := planNode(cl, observed, observed.Resolved.Nodes[0], &p)
-		if err != nil {
-			t.Fatal(err)
-		}
+		state, _ := planNode(cl, observed, observed.Resolved.Nodes[0], &p)
 		return state, p.Create
 	}
 	_, jobs := reconcile("a", false)
@@ -221,9 +221,7 @@ func TestWithdrawnWipe(t *testing.T) {
 		cl, node, plan := &cephv1.CephCluster{}, selection.Node{Name: "n1", Host: "n1"}, kit.Plan{}
 		node.Selection.UseAll = true
 		observed := Observed{WipeableFSIDs: []string{"old"}, Reports: map[string]Report{"n1": {Foreign: []string{"old"}}}}
-		if _, _, err := planNode(cl, observed, node, &plan); err != nil {
-			t.Fatal(err)
-		}
+		planNode(cl, observed, node, &plan)
 		job := plan.Create[0].(*batchv1.Job)
 		job.Status.Active = 1
 		observed.Jobs, observed.Resolved.Waiting = map[string]*batchv1.Job{"n1": job}, map[string]string{"n1": "it is cordoned"}
@@ -237,8 +235,9 @@ func TestWithdrawnWipe(t *testing.T) {
 		case "already wiped":
 			observed.Reports["n1"] = Report{Request: job.Labels[names.RequestLabel]}
 		}
-		if _, _, err := planNode(cl, observed, node, &plan); err != nil || len(plan.Delete) != wantDeleted {
-			t.Errorf("change %q: plan = %s, %v; want %d deletions", change, plan, err, wantDeleted)
+		planNode(cl, observed, node, &plan)
+		if len(plan.Delete) != wantDeleted {
+			t.Errorf("change %q: plan = %s; want %d deletions", change, plan, wantDeleted)
 		}
 	}
 }
@@ -298,9 +297,7 @@ func TestJobThatHasReportedIsReplaced(t *testing.T) {
 		node := selection.Node{Name: "n1", Host: "n1"}
 		observed := Observed{Now: time.Unix(1790000000, 0), Cluster: podspec.Cluster{CephImage: "i"}}
 		var plan kit.Plan
-		if _, _, err := planNode(cl, observed, node, &plan); err != nil {
-			t.Fatal(err)
-		}
+		planNode(cl, observed, node, &plan)
 		job := plan.Create[0].(*batchv1.Job)
 		now := metav1.NewTime(observed.Now)
 		job.Status.Conditions = []batchv1.JobCondition{{Type: batchv1.JobFailed, Status: corev1.ConditionTrue, LastTransitionTime: now}}
@@ -321,8 +318,8 @@ func TestJobThatHasReportedIsReplaced(t *testing.T) {
 		}
 		observed.Jobs = map[string]*batchv1.Job{"n1": job}
 		observed.Reports = map[string]Report{"n1": report}
-		if _, why, err := planNode(cl, observed, node, &plan); err != nil || len(plan.Delete) != want {
-			t.Errorf("%s: %d Jobs are deleted (%s, %v), want %d", change, len(plan.Delete), why, err, want)
+		if _, why := planNode(cl, observed, node, &plan); len(plan.Delete) != want {
+			t.Errorf("%s: %d Jobs are deleted (%s), want %d", change, len(plan.Delete), why, want)
 		}
 	}
 }

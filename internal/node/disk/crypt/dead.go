@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 )
 
@@ -32,11 +33,7 @@ func (h Host) RemoveDead(ctx context.Context) error {
 	}
 
 	// A volume that is being activated has no disk yet either, but LVM lists it.
-	out, err := h.Run.Run(ctx, "lvs", volume.LVsArgs()...)
-	if err != nil {
-		return fmt.Errorf("listing volumes: %w", err)
-	}
-	lvs, err := volume.ParseLVs(out)
+	lvs, err := inspect.ListLVs(ctx, h.Run)
 	if err != nil {
 		return err
 	}

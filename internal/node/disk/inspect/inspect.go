@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -85,18 +84,19 @@ func (r Result) disksBelow(name string) (disks []string) {
 		return []string{name}
 	}
 
-	for _, parent := range r.Devices[i].Parents {
+	dev := r.Devices[i]
+	for _, parent := range dev.Parents {
 		disks = append(disks, r.disksBelow(parent)...)
+	}
+	if len(disks) > 0 {
+		return slices.Compact(disks)
 	}
 
 	// A device without parents is a physical disk itself.
-	if serial := r.Devices[i].Serial; disks == nil && serial != "" {
-		name += " (serial " + serial + ")"
+	if dev.Serial != "" {
+		name += " (serial " + dev.Serial + ")"
 	}
-	if disks == nil {
-		return []string{name}
-	}
-	return slices.Compact(disks)
+	return []string{name}
 }
 
 // Scan lists the devices and the OSDs on them. Use Inventory to check whether a device is blank.
@@ -350,10 +350,9 @@ func (n Node) listDevices(ctx context.Context) ([]device.Device, error) {
 		dev := &devices[i]
 		dev.HasNode = n.resolveDeviceNode(dev)
 
-		// lsblk can miss the serial and the links in a container, so udev's database is read directly. A device that udev
-		// does not know has no entry, which is not an error.
-		udevData, err := os.ReadFile(filepath.Join(n.Root, "run/udev/data", "b"+dev.MajMin))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		// lsblk can miss the serial and the links in a container, so udev's database is read directly.
+		udevData, err := ReadUdev(n.Root, dev.MajMin)
+		if err != nil {
 			return nil, fmt.Errorf("reading udev's data of %s: %w", dev.Name, err)
 		}
 		device.ApplyUdev(dev, udevData)
@@ -413,13 +412,11 @@ func WithTimeout[T any](ctx context.Context, doing string, limit time.Duration, 
 		}
 	}()
 
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
 	var none T
 	select {
 	case a := <-done:
 		return a.got, a.err
-	case <-timer.C:
+	case <-time.After(limit):
 		return none, fmt.Errorf("%s: no answer within %v", doing, limit)
 	case <-ctx.Done():
 		return none, fmt.Errorf("%s: %w", doing, ctx.Err())

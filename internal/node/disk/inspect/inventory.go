@@ -2,11 +2,11 @@ package inspect
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -97,8 +97,8 @@ func (n Node) gatherEvidence(ctx context.Context, path string) (evidence, error)
 		return facts, errors.New("it is stacked on a network block device")
 	}
 
-	udevData, err := os.ReadFile(filepath.Join(n.Root, "run/udev/data", "b"+facts.device.MajMin))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	udevData, err := ReadUdev(n.Root, facts.device.MajMin)
+	if err != nil {
 		return facts, fmt.Errorf("reading udev's data: %w", err)
 	}
 	device.ApplyUdev(&facts.device, udevData)
@@ -290,10 +290,8 @@ func evaluate(facts evidence) device.Inventory {
 	// Neither the device nor its disk may hold an OSD. A label that cannot be parsed still counts as a label.
 	_, err := label.Parse(facts.head)
 	rejectIf(!errors.Is(err, label.ErrNone), "Has BlueStore device label")
-	if facts.parentHead != nil {
-		_, err := label.Parse(facts.parentHead)
-		rejectIf(!errors.Is(err, label.ErrNone), "Parent has BlueStore device label")
-	}
+	_, err = label.Parse(facts.parentHead)
+	rejectIf(!errors.Is(err, label.ErrNone), "Parent has BlueStore device label")
 	replaced := bytes.HasPrefix(facts.head, []byte(replacedHeader))
 	rejectIf(replaced, "Is being replaced")
 
@@ -305,8 +303,8 @@ func evaluate(facts evidence) device.Inventory {
 	if dev.Type != device.Partition {
 		rejectIf(probedTable == "gpt" || dev.PartTable == "gpt", device.HasGPT)
 		rejectIf(facts.backupGPT, device.HasBackupGPT)
-		rejectIf(probedTable != "" && probedTable != "gpt", "Has a "+probedTable+device.PartitionTableSuffix)
-		rejectIf(probedTable == "" && dev.PartTable != "" && dev.PartTable != "gpt", "Has a "+dev.PartTable+device.PartitionTableSuffix)
+		table := cmp.Or(probedTable, dev.PartTable)
+		rejectIf(table != "" && table != "gpt", "Has a "+table+device.PartitionTableSuffix)
 	} else {
 		rejectIf(probedTable != "", "Has a "+probedTable+device.PartitionTableSuffix)
 		// ceph-disk named its partitions "ceph data", and its type GUIDs contain "ceff".

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,8 +53,8 @@ func (n Node) checkIdentity(file *os.File, dev device.Device) error {
 
 	// A new disk can get both the name and the number of a removed disk, so the serial is compared too. Not every device has
 	// a serial, so only two known serials that differ count as a mismatch.
-	udevData, err := os.ReadFile(filepath.Join(n.Root, "run/udev/data", "b"+dev.MajMin))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	udevData, err := ReadUdev(n.Root, dev.MajMin)
+	if err != nil {
 		return fmt.Errorf("reading udev's data of %s: %w", dev.Path, err)
 	}
 	var current device.Device

@@ -76,11 +76,11 @@ func (n Node) findStalled(ctx context.Context, devices []device.Device) []string
 // The format is in the kernel's Documentation/block/stat.rst.
 func (n Node) requestCounters(name string) (completed string, pending bool) {
 	const reads, writes, inFlight = 0, 4, 8
-	stat, err := os.ReadFile(filepath.Join(n.Root, "sys/class/block", name, "stat")) //nolint:gosec // a fixed file of a device that the kernel lists
+	stat, _ := os.ReadFile(filepath.Join(n.Root, "sys/class/block", name, "stat")) //nolint:gosec // a fixed file of a device that the kernel lists
 	fields := strings.Fields(string(stat))
 
 	// A device without counters is not treated as stalled. Reads of it still have their own timeout.
-	if err != nil || len(fields) <= inFlight {
+	if len(fields) <= inFlight {
 		return "", false
 	}
 	return fields[reads] + " " + fields[writes], fields[inFlight] != "0"

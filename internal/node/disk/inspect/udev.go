@@ -53,8 +53,8 @@ func (n Node) AwaitErased(ctx context.Context, dev device.Device) error {
 	defer cancel()
 
 	for {
-		udevData, err := os.ReadFile(filepath.Join(n.Root, "run/udev/data", "b"+dev.MajMin))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		udevData, err := ReadUdev(n.Root, dev.MajMin)
+		if err != nil {
 			return fmt.Errorf("reading udev's data of %s: %w", dev.Path, err)
 		}
 		var current device.Device
@@ -72,4 +72,15 @@ func (n Node) AwaitErased(ctx context.Context, dev device.Device) error {
 		case <-time.After(reprobeInterval):
 		}
 	}
+}
+
+// ReadUdev returns udev's database entry for the device with this "major:minor". root is "/" except in tests. A device
+// that udev does not know has an empty entry.
+func ReadUdev(root, majMin string) ([]byte, error) {
+	entry, err := os.ReadFile(filepath.Join(root, "run/udev/data", "b"+majMin)) //nolint:gosec // the numbers are the kernel's
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+
+	return entry, err
 }

@@ -72,12 +72,9 @@ func parse(block []byte) (Label, map[string]string, error) {
 
 	// The text is followed by a structure in Ceph's encoding. Its header gives its length, and nothing beyond that is read.
 	r := reader{b: block[textLength:]}
-	r.u8() // version of the structure
-	r.u8() // oldest version that can read it
+	r.take(2) // the version of the structure, and the oldest version that can read it
 	size := r.u32()
-	if r.err == nil && int(size) <= len(r.b) {
-		r.b = r.b[:size]
-	}
+	r.b = r.b[:min(int(size), len(r.b))]
 
 	r.take(16) // the uuid again, as bytes
 	parsed.Size = r.u64()
@@ -160,44 +157,26 @@ func readHead(dev io.ReaderAt) ([]byte, error) {
 }
 
 // reader decodes Ceph's encoding: little endian, with length-prefixed strings. b is the unread input. After a read past
-// its end, err is set and every read returns a zero value.
+// its end, err is set and every read returns zeros.
 type reader struct {
 	b   []byte
 	err error
 }
 
 func (r *reader) take(n int) []byte {
-	if r.err != nil {
-		return nil
-	}
 	if n < 0 || n > len(r.b) {
 		r.err = io.ErrUnexpectedEOF
-		return nil
+		r.b = nil
+		return make([]byte, 8) // enough for the longest number
 	}
+
 	p := r.b[:n]
 	r.b = r.b[n:]
 	return p
 }
 
-func (r *reader) u8() uint8 {
-	if p := r.take(1); p != nil {
-		return p[0]
-	}
-	return 0
-}
+func (r *reader) u32() uint32 { return binary.LittleEndian.Uint32(r.take(4)) }
 
-func (r *reader) u32() uint32 {
-	if p := r.take(4); p != nil {
-		return binary.LittleEndian.Uint32(p)
-	}
-	return 0
-}
-
-func (r *reader) u64() uint64 {
-	if p := r.take(8); p != nil {
-		return binary.LittleEndian.Uint64(p)
-	}
-	return 0
-}
+func (r *reader) u64() uint64 { return binary.LittleEndian.Uint64(r.take(8)) }
 
 func (r *reader) str() string { return string(r.take(int(r.u32()))) }

@@ -148,45 +148,53 @@ type VG struct {
 
 // ParseLVs parses the output of lvs with LVsArgs. The rows of an LV with several segments are merged.
 func ParseLVs(out []byte) ([]LV, error) {
-	var doc struct {
-		Report []struct {
-			LV []map[string]string `json:"lv"`
-		} `json:"report"`
-	}
-	if err := json.Unmarshal(out, &doc); err != nil {
+	rows, err := reportRows(out, "lv")
+	if err != nil {
 		return nil, fmt.Errorf("reading lvs: %w", err)
 	}
 
 	var lvs []LV
-	for _, report := range doc.Report {
-		for _, row := range report.LV {
-			lv := LV{VG: row["vg_name"], Name: row["lv_name"], UUID: row["lv_uuid"], Path: row["lv_path"]}
-			lv.Tags, _ = ParseTags(row["lv_tags"]) // the key is dropped
-			if lv.Path == "" {
-				lv.Path = "/dev/" + lv.VG + "/" + lv.Name
-			}
-			var err error
-			lv.Size, err = parseBytes(row["lv_size"])
-			if err != nil {
-				return nil, fmt.Errorf("reading lvs: the size of %s: %w", lv.Full(), err)
-			}
+	for _, row := range rows {
+		lv := LV{VG: row["vg_name"], Name: row["lv_name"], UUID: row["lv_uuid"], Path: row["lv_path"]}
+		lv.Tags, _ = ParseTags(row["lv_tags"]) // the key is dropped
+		lv.Path = cmp.Or(lv.Path, "/dev/"+lv.Full())
 
-			i := slices.IndexFunc(lvs, func(o LV) bool { return o.VG == lv.VG && o.Name == lv.Name })
-			if i < 0 {
-				i = len(lvs)
-				lvs = append(lvs, lv)
-			}
+		lv.Size, err = parseBytes(row["lv_size"])
+		if err != nil {
+			return nil, fmt.Errorf("reading lvs: the size of %s: %w", lv.Full(), err)
+		}
 
-			// lvs follows each disk with the first extent of the segment, as in /dev/sdb(0).
-			for disk := range strings.SplitSeq(row["devices"], ",") {
-				disk, _, _ = strings.Cut(disk, "(")
-				if disk != "" && !slices.Contains(lvs[i].Devices, disk) {
-					lvs[i].Devices = append(lvs[i].Devices, disk)
-				}
+		i := slices.IndexFunc(lvs, func(o LV) bool { return o.VG == lv.VG && o.Name == lv.Name })
+		if i < 0 {
+			i = len(lvs)
+			lvs = append(lvs, lv)
+		}
+
+		// lvs follows each disk with the first extent of the segment, as in /dev/sdb(0).
+		for disk := range strings.SplitSeq(row["devices"], ",") {
+			disk, _, _ = strings.Cut(disk, "(")
+			if disk != "" && !slices.Contains(lvs[i].Devices, disk) {
+				lvs[i].Devices = append(lvs[i].Devices, disk)
 			}
 		}
 	}
+
 	return lvs, nil
+}
+
+// reportRows returns the rows of one table, "lv" or "vg", in LVM's JSON output.
+func reportRows(out []byte, table string) (rows []map[string]string, _ error) {
+	var doc struct {
+		Report []map[string][]map[string]string `json:"report"`
+	}
+	if err := json.Unmarshal(out, &doc); err != nil {
+		return nil, err
+	}
+
+	for _, report := range doc.Report {
+		rows = append(rows, report[table]...)
+	}
+	return rows, nil
 }
 
 // ParseTags parses an LV's tags. The lockbox key is returned separately, so that the tags are safe
@@ -213,34 +221,29 @@ func parseBytes(s string) (uint64, error) {
 
 // ParseVGs parses the output of vgs with VGsArgs. That has one row for each PV, and the rows of a group are merged.
 func ParseVGs(out []byte) ([]VG, error) {
-	var doc struct {
-		Report []struct {
-			VG []map[string]string `json:"vg"`
-		} `json:"report"`
-	}
-	if err := json.Unmarshal(out, &doc); err != nil {
+	rows, err := reportRows(out, "vg")
+	if err != nil {
 		return nil, fmt.Errorf("reading vgs: %w", err)
 	}
 
 	var vgs []VG
-	for _, report := range doc.Report {
-		for _, row := range report.VG {
-			i := slices.IndexFunc(vgs, func(vg VG) bool { return vg.UUID == row["vg_uuid"] })
-			if i < 0 {
-				vg := VG{Name: row["vg_name"], UUID: row["vg_uuid"]}
-				for key, into := range map[string]*uint64{"vg_size": &vg.Size, "vg_free": &vg.Free, "vg_extent_size": &vg.Extent} {
-					n, err := parseBytes(row[key])
-					if err != nil {
-						return nil, fmt.Errorf("reading vgs: %s of %s: %w", key, vg.Name, err)
-					}
-					*into = n
+	for _, row := range rows {
+		i := slices.IndexFunc(vgs, func(vg VG) bool { return vg.UUID == row["vg_uuid"] })
+		if i < 0 {
+			vg := VG{Name: row["vg_name"], UUID: row["vg_uuid"]}
+			for key, into := range map[string]*uint64{"vg_size": &vg.Size, "vg_free": &vg.Free, "vg_extent_size": &vg.Extent} {
+				n, err := parseBytes(row[key])
+				if err != nil {
+					return nil, fmt.Errorf("reading vgs: %s of %s: %w", key, vg.Name, err)
 				}
-				i = len(vgs)
-				vgs = append(vgs, vg)
+				*into = n
 			}
-			vgs[i].PVs = append(vgs[i].PVs, row["pv_name"])
+			i = len(vgs)
+			vgs = append(vgs, vg)
 		}
+		vgs[i].PVs = append(vgs[i].PVs, row["pv_name"])
 	}
+
 	return vgs, nil
 }
 

@@ -6,12 +6,14 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 )
 
 // settleDelay is the delay between a uevent and the scan, because the disks of a shelf appear one by one.
@@ -76,36 +79,16 @@ func (h Host) Wait(ctx context.Context, known []string, events <-chan struct{}, 
 				events = nil // the uevent channel closed; keep polling
 				continue
 			}
-			if !pause(ctx, settleDelay) {
+			select {
+			case <-ctx.Done():
 				return "", nil
+			case <-time.After(settleDelay):
 			}
-			drain(events)
-		}
-	}
-}
 
-// pause waits for the duration, and returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// drain discards the pending events, because the next scan covers them.
-func drain(events <-chan struct{}) {
-	for {
-		select {
-		case _, open := <-events:
-			if !open {
-				return
+			// The next scan also covers the events that have arrived meanwhile.
+			for len(events) > 0 {
+				<-events
 			}
-		default:
-			return
 		}
 	}
 }
@@ -132,13 +115,8 @@ func parseKnownDisks(known []string) (map[string]disk, error) {
 
 // firstDifference describes the first change in path order, for stable messages.
 func firstDifference(known, current map[string]disk) string {
-	var first string
-	record := func(path, text string) {
-		// first begins with its path, up to the first space.
-		if first == "" || path < first[:strings.IndexByte(first, ' ')] {
-			first = path + " " + text
-		}
-	}
+	var changes []string
+	record := func(path, text string) { changes = append(changes, path+" "+text) }
 
 	for path, before := range known {
 		now, ok := current[path]
@@ -166,7 +144,8 @@ func firstDifference(known, current map[string]disk) string {
 			record(path, fmt.Sprintf("(serial %s) is new", now.serial))
 		}
 	}
-	return first
+	slices.Sort(changes)
+	return cmp.Or(changes...)
 }
 
 // scan reads the current disks.
@@ -216,8 +195,8 @@ func (h Host) readDisk(dir, name string) (disk, bool, error) {
 		return disk{}, false, nil
 	}
 
-	entry, err := os.ReadFile(filepath.Join(h.Root, "run/udev/data", "b"+text["dev"]))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	entry, err := inspect.ReadUdev(h.Root, text["dev"])
+	if err != nil {
 		return disk{}, false, fmt.Errorf("reading udev's data: %w", err)
 	}
 	var udev device.Device

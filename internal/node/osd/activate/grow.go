@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/label"
 	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 )
@@ -117,11 +118,7 @@ func (g grower) grownDisk(ctx context.Context, devices []device.Device) (string,
 		return "", nil
 	}
 
-	out, err := g.runner.Run(ctx, "vgs", append(volume.VGsArgs(), g.data.VG)...)
-	if err != nil {
-		return "", err
-	}
-	groups, err := volume.ParseVGs(out)
+	groups, err := inspect.ListVGs(ctx, g.runner, g.data.VG)
 	if err != nil {
 		return "", err
 	}

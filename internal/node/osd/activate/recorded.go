@@ -11,7 +11,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
-	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 )
 
 // disksFile in an OSD's directory lists the disks of its last start, by their stable names.
@@ -95,11 +94,7 @@ func (r Recorded) physicalVolumes(ctx context.Context, observed inspect.Result, 
 		return nil, err
 	}
 
-	out, err := r.Runner.Run(ctx, "vgs", volume.VGsArgs()...)
-	if err != nil {
-		return nil, err
-	}
-	groups, err := volume.ParseVGs(out)
+	groups, err := inspect.ListVGs(ctx, r.Runner)
 	if err != nil {
 		return nil, err
 	}

@@ -19,11 +19,12 @@ func Volumes(ctx context.Context, runner Runner, req Request, volumes []pvc.Volu
 	if err == nil {
 		err = populateDir(Host{}, req, paths)
 	}
-	if err == nil && grown {
-		expandStore(ctx, runner, req)
-	}
 	if err != nil {
 		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
+	}
+
+	if grown {
+		expandStore(ctx, runner, req)
 	}
 	return chownToCeph(req)
 }

@@ -156,25 +156,15 @@ func Select(ctx context.Context, node Scanner, sel choice.Selection, facts choic
 	verdicts := choice.Choose(observed.Devices, sel, facts)
 
 	// The first choice only shows which devices are worth an inventory.
-	inventoried := false
 	observed.Devices = slices.Clone(observed.Devices)
-	for _, verdict := range verdicts {
-		dev := verdict.Device
-		unusedMetadataDevice := verdict.Reason == wire.MetadataOnly && len(dev.OSDs) == 0
-		needsInventory := verdict.Reason == wire.NotInspected || unusedMetadataDevice
-		if !needsInventory || observed.Unreadable[dev.Name] != nil {
-			continue
-		}
-
-		if i := slices.IndexFunc(observed.Devices, func(o device.Device) bool { return o.Name == dev.Name }); i >= 0 {
+	for i, dev := range observed.Devices {
+		unusedMetadataDevice := verdicts[i].Reason == wire.MetadataOnly && len(dev.OSDs) == 0
+		needsInventory := verdicts[i].Reason == wire.NotInspected || unusedMetadataDevice
+		if needsInventory && observed.Unreadable[dev.Name] == nil {
 			observed.Devices[i].Inventory = inventoryOf(ctx, node, dev)
-			inventoried = true
 		}
 	}
-
-	if inventoried {
-		verdicts = choice.Choose(observed.Devices, sel, facts)
-	}
+	verdicts = choice.Choose(observed.Devices, sel, facts)
 
 	// udev remembers the signature of a disk that has become unreadable, and the read error says more than that.
 	for i, verdict := range verdicts {
@@ -276,7 +266,7 @@ func execute(ctx context.Context, node Node, preparer Preparer, command prepare.
 
 	// A metadata device is checked only before its first database. After that, it is no longer blank.
 	if i := device.Find(devices, command.MetadataDevice); i >= 0 && wasBlankMetadataDevice(devices[i]) && !assigned[command.MetadataDevice] {
-		if err := recheckMetadataDevice(ctx, node, devices[i]); err != nil {
+		if err := recheck(ctx, node, devices[i], choice.ForDatabase); err != nil {
 			return fmt.Errorf("preparing %s: its database: %w", named, err)
 		}
 	}
@@ -319,18 +309,8 @@ func recheckDataDevices(ctx context.Context, node Node, paths []string, devices 
 		if i < 0 {
 			return nil, fmt.Errorf("preparing %s: the device is gone", path)
 		}
-		if err := node.CheckUnused(ctx, devices[i]); err != nil {
+		if err := recheck(ctx, node, devices[i], forData); err != nil {
 			return nil, fmt.Errorf("preparing %s: %w", path, err)
-		}
-
-		// Earlier disks may have taken minutes, and a disk can be in use without being open or
-		// having a BlueStore label.
-		inventory, err := node.Inventory(ctx, devices[i].Path)
-		if err != nil {
-			return nil, fmt.Errorf("preparing %s: %w", path, err)
-		}
-		if !inventory.Without(device.HasUnknownData).Available { // the choice has judged such data
-			return nil, fmt.Errorf("preparing %s: it was free when it was chosen, and is rejected now: %s", path, strings.Join(inventory.Rejected, "; "))
 		}
 		blank = append(blank, devices[i])
 	}
@@ -343,8 +323,16 @@ func wasBlankMetadataDevice(d device.Device) bool {
 	return choice.WrittenWhole(d) || (d.Inventory != nil && choice.ForDatabase(*d.Inventory).Available)
 }
 
-// recheckMetadataDevice rechecks a device before its first DB is created.
-func recheckMetadataDevice(ctx context.Context, node Node, dev device.Device) error {
+// forData returns the inventory without the objection to random data, which the choice has judged.
+func forData(inventory device.Inventory) device.Inventory {
+	return inventory.Without(device.HasUnknownData)
+}
+
+// recheck verifies that a device is still unused and blank. applicable drops the objections that do not apply to its role.
+//
+// It repeats the inventory, because earlier disks may have taken minutes, and a disk can be in use without being open or
+// having a BlueStore label.
+func recheck(ctx context.Context, node Node, dev device.Device, applicable func(device.Inventory) device.Inventory) error {
 	if err := node.CheckUnused(ctx, dev); err != nil {
 		return err
 	}
@@ -354,7 +342,7 @@ func recheckMetadataDevice(ctx context.Context, node Node, dev device.Device) er
 		return err
 	}
 
-	inventory = choice.ForDatabase(inventory)
+	inventory = applicable(inventory)
 	if !inventory.Available {
 		return fmt.Errorf("%s was free when it was chosen, and is rejected now: %s", dev.Path, strings.Join(inventory.Rejected, "; "))
 	}

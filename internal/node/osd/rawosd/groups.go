@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 )
 
@@ -85,11 +86,7 @@ func (m *Maker) removeUnusedGroup(ctx context.Context, dev device.Device) error 
 
 // groupOn returns the name and volumes of ceph-volume's group that is on dev alone, or "".
 func (m *Maker) groupOn(ctx context.Context, dev device.Device) (string, []volume.LV, error) {
-	out, err := m.Run.Run(ctx, "vgs", volume.VGsArgs()...)
-	if err != nil {
-		return "", nil, err
-	}
-	groups, err := volume.ParseVGs(out)
+	groups, err := inspect.ListVGs(ctx, m.Run)
 	if err != nil {
 		return "", nil, err
 	}
@@ -101,11 +98,7 @@ func (m *Maker) groupOn(ctx context.Context, dev device.Device) (string, []volum
 		return "", nil, nil
 	}
 
-	out, err = m.Run.Run(ctx, "lvs", volume.LVsArgs()...)
-	if err != nil {
-		return "", nil, err
-	}
-	volumes, err := volume.ParseLVs(out)
+	volumes, err := inspect.ListLVs(ctx, m.Run)
 	if err != nil {
 		return "", nil, err
 	}

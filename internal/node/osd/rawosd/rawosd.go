@@ -240,11 +240,7 @@ func (m *Maker) register(ctx context.Context, uuid string, wantID int, key, clas
 		if class != "" {
 			secrets["crush_device_class"] = class
 		}
-		var err error
-		in, err = json.Marshal(secrets)
-		if err != nil {
-			return 0, fmt.Errorf("encoding the OSD's secrets: %w", err)
-		}
+		in, _ = json.Marshal(secrets) // strings always encode
 	}
 
 	args := []string{"osd", "new", uuid}
@@ -335,11 +331,9 @@ func (m *Maker) mkfs(ctx context.Context, dev device.Device, id int, uuid, key s
 			return fmt.Errorf("creating the store of osd.%d: %w", id, err)
 		}
 
-		timer := time.NewTimer(lockPause)
 		select {
-		case <-timer.C:
+		case <-time.After(lockPause):
 		case <-ctx.Done():
-			timer.Stop()
 			return fmt.Errorf("creating the store of osd.%d: %w", id, ctx.Err())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/label"
 	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 	"github.com/castellan-storage/castellan/internal/node/osd/rawosd"
@@ -78,16 +79,13 @@ func (j *job) preflight(ctx context.Context, planned *plan, state facts) error {
 
 // activateMetadataVGs activates the VGs of the DB and WAL, except one that has yet to be created.
 func (j *job) activateMetadataVGs(ctx context.Context, planned plan) error {
-	// Every VG exists by now, except the one that preflight is about to create on planned.dbDisk.
-	exists := map[string]bool{}
-	for _, lv := range j.metadataLVs() {
-		exists[lv.VG] = planned.dbDisk == nil || lv.VG != planned.dbVG
+	vgs := map[string]bool{}
+	for _, lv := range metadataLVs(j.req) {
+		vgs[lv.VG] = true
 	}
+	delete(vgs, planned.dbVG) // preflight is about to create it
 
-	for _, vg := range slices.Sorted(maps.Keys(exists)) {
-		if !exists[vg] {
-			continue
-		}
+	for _, vg := range slices.Sorted(maps.Keys(vgs)) {
 		if err := j.activateVG(ctx, vg); err != nil {
 			return err
 		}
@@ -227,7 +225,7 @@ func (j *job) prepare(ctx context.Context, planned plan) error {
 
 	// Two checks are repeated just before ceph-volume runs. On failure, it destroys LVs by their OSD id alone. And with a
 	// mapping open, it keeps the old key and reports success.
-	lvs, err := j.listLVs(ctx)
+	lvs, err := inspect.ListLVs(ctx, j.run)
 	if err != nil {
 		return err
 	}
@@ -336,5 +334,5 @@ func (j *job) releaseDisks() {
 
 // isRawUnencrypted reports whether the OSD is on a whole disk without LVM, encryption or a metadata device.
 func (j *job) isRawUnencrypted() bool {
-	return j.req.Mode == "raw" && !j.req.Encrypted && len(j.metadataLVs()) == 0
+	return j.req.Mode == "raw" && !j.req.Encrypted && len(metadataLVs(j.req)) == 0
 }

@@ -16,7 +16,7 @@ import (
 func (j *job) restoreMetadataLVs(ctx context.Context, planned plan, lvs []volume.LV, vgs []volume.VG) error {
 	var errs []error
 	var recreatedVGs []string
-	for _, want := range j.metadataLVs() {
+	for _, want := range metadataLVs(j.req) {
 		if volume.FindLV(lvs, want.VG, want.Name) != nil {
 			continue
 		}

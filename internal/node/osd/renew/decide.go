@@ -131,16 +131,13 @@ func (p *plan) planMetadata(req wire.Replace, state facts) error {
 	if err := p.planNewMetadataDevice(req, state); err != nil {
 		return err
 	}
-	for _, part := range []*wire.LV{req.DB, req.WAL} {
-		if part == nil {
-			continue
-		}
-		missing, err := p.planMetadataLV(req, *part, state)
+	for _, part := range metadataLVs(req) {
+		missing, err := p.planMetadataLV(req, part, state)
 		if err != nil {
 			return err
 		}
 		if missing {
-			p.missingLVs = append(p.missingLVs, *part)
+			p.missingLVs = append(p.missingLVs, part)
 		}
 	}
 
@@ -171,9 +168,8 @@ func checkRollbackSafe(req wire.Replace, lvs []volume.LV, live map[string]bool) 
 
 		cluster := lv.Tags["ceph.cluster_fsid"]
 		owner := lv.OSDUUID()
-		isSameLV := func(p *wire.LV) bool { return p != nil && p.VG == lv.VG && p.Name == lv.Name }
 		ofEarlierAttempt := lv.Name == dataLV || lv.Tags[volume.RemadeTag] == req.OldUUID
-		expendable := owner == req.OldUUID || ofEarlierAttempt || isSameLV(req.DB) || isSameLV(req.WAL)
+		expendable := owner == req.OldUUID || ofEarlierAttempt || isMetadataLV(req, lv)
 		advice := fmt.Sprintf("if creating osd.%d failed, ceph-volume would destroy that volume too: "+
 			"pull its disk during the replacement, or remove the volume if it is no longer needed", req.OSD)
 
@@ -349,13 +345,8 @@ func (p *plan) planExistingLVs(req wire.Replace, state facts) error {
 
 // checkBlank fails if the device shows any sign of data.
 func checkBlank(ref string, disk device.Device) error {
-	switch {
-	case len(disk.Children) > 0:
-		return refuse(wire.DiskInUse, "%s has partitions or volumes on it: %s", ref, strings.Join(disk.Children, ", "))
-	case disk.FSType != "":
-		return refuse(wire.DiskInUse, "%s holds a %s signature", ref, disk.FSType)
-	case disk.PartTable != "":
-		return refuse(wire.DiskInUse, "%s holds a %s partition table", ref, disk.PartTable)
+	if contents := disk.Contents(); contents != "" {
+		return refuse(wire.DiskInUse, "%s %s", ref, contents)
 	}
 	return nil
 }

@@ -69,6 +69,24 @@ func withIOTimeout(ctx context.Context, what string, call func() error) error {
 	return err
 }
 
+// withExclusiveDisk calls use with a disk that is open exclusively, and with its size in bytes. It has the timeout of withIOTimeout.
+func (h Host) withExclusiveDisk(ctx context.Context, doing, path string, use func(file *os.File, size int64) error) error {
+	return withIOTimeout(ctx, doing+" "+path, func() error {
+		file, err := openDirect(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = file.Close() }()
+
+		size, err := file.Seek(0, io.SeekEnd)
+		if err != nil {
+			return err
+		}
+
+		return use(file, size)
+	})
+}
+
 // Head implements Node.
 func (h Host) Head(ctx context.Context, path string) ([]byte, error) {
 	var head []byte
@@ -111,17 +129,7 @@ func alignedBuffer(n int) []byte {
 
 // Probe implements Node. It writes back the bytes it read, so any existing data is preserved.
 func (h Host) Probe(ctx context.Context, path string) error {
-	return withIOTimeout(ctx, "reading and writing "+path, func() error {
-		file, err := openDirect(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = file.Close() }()
-
-		size, err := file.Seek(0, io.SeekEnd)
-		if err != nil {
-			return err
-		}
+	return h.withExclusiveDisk(ctx, "reading and writing", path, func(file *os.File, size int64) error {
 		size -= size % align
 		length := int64(probeSize)
 		if size < length {
@@ -155,18 +163,7 @@ func (h Host) Probe(ctx context.Context, path string) error {
 
 // Erase implements Node.
 func (h Host) Erase(ctx context.Context, path string, ours func(uuid string) bool) error {
-	return withIOTimeout(ctx, "erasing "+path, func() error {
-		file, err := openDirect(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = file.Close() }()
-
-		size, err := file.Seek(0, io.SeekEnd)
-		if err != nil {
-			return err
-		}
-
+	return h.withExclusiveDisk(ctx, "erasing", path, func(file *os.File, size int64) error {
 		// The label is read through the descriptor that will write, so that the check and the erasure concern the same disk.
 		head := alignedBuffer(HeadSize)
 		if _, err := file.ReadAt(head, 0); err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -104,24 +105,11 @@ func (j *job) listLVM(ctx context.Context) ([]volume.LV, []volume.VG, error) {
 		return nil, nil, nil
 	}
 
-	lvs, err := j.listLVs(ctx)
+	lvs, err := inspect.ListLVs(ctx, j.run)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	out, err := j.run.Run(ctx, "vgs", volume.VGsArgs()...)
-	if err != nil {
-		return nil, nil, fmt.Errorf("listing volume groups: %w", err)
-	}
-	vgs, err := volume.ParseVGs(out)
+	vgs, err := inspect.ListVGs(ctx, j.run)
 	return lvs, vgs, err
-}
-
-// listLVs returns all volumes of the node, including foreign ones.
-func (j *job) listLVs(ctx context.Context) ([]volume.LV, error) {
-	out, err := j.run.Run(ctx, "lvs", volume.LVsArgs()...)
-	if err != nil {
-		return nil, fmt.Errorf("listing volumes: %w", err)
-	}
-	return volume.ParseLVs(out)
 }

@@ -15,9 +15,11 @@
 package renew
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -135,12 +137,8 @@ func Run(ctx context.Context, node Node, runner run.Runner, req wire.Replace, no
 	}
 
 	// The steps that change the OSD set the result themselves. Any other error means that the request was refused.
-	if j.out.Result == "" {
-		j.out.Result = wire.Refused
-	}
-	if j.out.Reason == "" {
-		j.out.Reason = reasonOf(err, wire.NodeUnreadable)
-	}
+	j.out.Result = cmp.Or(j.out.Result, wire.Refused)
+	j.out.Reason = cmp.Or(j.out.Reason, reasonOf(err, wire.NodeUnreadable))
 	j.out.Message = err.Error()
 	return j.out, fmt.Errorf("replacing osd.%d: %s: %w", req.OSD, j.out.Result, err)
 }
@@ -199,7 +197,7 @@ func (j *job) replace(ctx context.Context) error {
 	// A database volume that seems to be missing may only be on a disk that hangs. That is reported as a failure to read,
 	// which is retried.
 	planned, err := decide(j.req, state)
-	if r, ok := errors.AsType[*refusal](err); ok && r.reason == wire.DBMissing && state.observed.Stalled() {
+	if reasonOf(err, "") == wire.DBMissing && state.observed.Stalled() {
 		return refuse(wire.NodeUnreadable, "the database volume may be on a stalled disk: %s", strings.Join(state.observed.Problems(), "; "))
 	}
 	if err != nil {
@@ -295,11 +293,8 @@ func (j *job) cleanUpAfterFailure(ctx context.Context, planned plan, before lvHe
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 
-	errs := []error{cause}
 	slot, slotUUID, _, err := j.readSlot(ctx)
-	if err != nil {
-		errs = append(errs, err)
-	}
+	errs := []error{cause, err}
 	j.out.Slot = slot
 	j.out.SlotUUID = slotUUID
 
@@ -337,9 +332,9 @@ func checkSiblingsUnchanged(siblings []wire.SiblingLV) error {
 }
 
 // metadataLVs returns the database and WAL of the request.
-func (j *job) metadataLVs() []wire.LV {
+func metadataLVs(req wire.Replace) []wire.LV {
 	var parts []wire.LV
-	for _, p := range []*wire.LV{j.req.DB, j.req.WAL} {
+	for _, p := range []*wire.LV{req.DB, req.WAL} {
 		if p != nil {
 			parts = append(parts, *p)
 		}
@@ -347,11 +342,16 @@ func (j *job) metadataLVs() []wire.LV {
 	return parts
 }
 
+// isMetadataLV reports whether lv has the name of the request's database or WAL.
+func isMetadataLV(req wire.Replace, lv volume.LV) bool {
+	return slices.ContainsFunc(metadataLVs(req), func(want wire.LV) bool { return want.VG == lv.VG && want.Name == lv.Name })
+}
+
 // recordedAndCurrentLVs returns the recorded DB and WAL plus the current LVs with those names. A recreated LV has
 // a new uuid, which is also the name of its mapping.
 func (j *job) recordedAndCurrentLVs(lvs []volume.LV) []wire.LV {
-	all := j.metadataLVs()
-	for _, want := range j.metadataLVs() {
+	all := metadataLVs(j.req)
+	for _, want := range metadataLVs(j.req) {
 		if l := volume.FindLV(lvs, want.VG, want.Name); l != nil && l.UUID != want.UUID {
 			all = append(all, l.Named())
 		}

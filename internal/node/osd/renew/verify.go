@@ -86,12 +86,12 @@ func (j *job) mkfsComplete(ctx context.Context, found device.Found) (bool, error
 // before verifyMetadata, or failed it. The headers from before that run are unknown, so encrypted volumes are tested
 // with the OSD's key instead.
 func (j *job) ownsMetadata(ctx context.Context, state facts, created device.Found) (bool, error) {
-	if len(j.metadataLVs()) == 0 {
+	if len(metadataLVs(j.req)) == 0 {
 		return true, nil
 	}
 
 	paths := []string{created.Path}
-	for _, want := range j.metadataLVs() {
+	for _, want := range metadataLVs(j.req) {
 		lv := volume.FindLV(state.lvs, want.VG, want.Name)
 		if lv == nil || lv.OSDUUID() != created.UUID {
 			return false, nil
@@ -154,8 +154,8 @@ type sibling struct {
 func (j *job) snapshotHeaders(ctx context.Context, planned plan, state facts) (lvHeaders, error) {
 	headers := lvHeaders{siblings: map[string]sibling{}, own: map[string][]byte{}}
 	for _, lv := range state.lvs {
-		own := slices.ContainsFunc(j.metadataLVs(), func(w wire.LV) bool { return w.VG == lv.VG && w.Name == lv.Name })
-		inMetadataVG := slices.ContainsFunc(j.metadataLVs(), func(w wire.LV) bool { return w.VG == lv.VG })
+		own := isMetadataLV(j.req, lv)
+		inMetadataVG := slices.ContainsFunc(metadataLVs(j.req), func(w wire.LV) bool { return w.VG == lv.VG })
 		inDataVG := lv.VG == planned.vg
 		if !inDataVG && !inMetadataVG {
 			continue
@@ -222,7 +222,7 @@ func (j *job) compareSiblings(ctx context.Context, before lvHeaders, lvs []volum
 // reformatted. An unchanged LUKS header means that the old key, which Ceph has discarded, is still
 // in use.
 func (j *job) verifyMetadata(ctx context.Context, before lvHeaders, state facts, created device.Found) error {
-	for _, want := range j.metadataLVs() {
+	for _, want := range metadataLVs(j.req) {
 		full := want.VG + "/" + want.Name
 		lv := volume.FindLV(state.lvs, want.VG, want.Name)
 		if lv == nil || lv.OSDUUID() != created.UUID {

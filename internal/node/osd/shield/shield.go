@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
@@ -30,9 +31,9 @@ type Shield struct {
 // holds such an LV.
 func (s Shield) Run(ctx context.Context, devices []string, args ...string) error {
 	unfiltered := s.Runner()
-	lvs, err := listLVs(ctx, unfiltered)
+	lvs, err := inspect.ListLVs(ctx, unfiltered)
 	if err != nil {
-		return err
+		return fmt.Errorf("looking for volumes of other clusters: %w", err)
 	}
 
 	foreignLVs := s.foreignLVs(lvs)
@@ -75,9 +76,9 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 
 	// A pattern can miss a device, so LVM itself is asked whether the LVs are hidden.
 	filtered := s.Runner("LVM_SYSTEM_DIR=" + dir)
-	lvs, err = listLVs(ctx, filtered)
+	lvs, err = inspect.ListLVs(ctx, filtered)
 	if err != nil {
-		return err
+		return fmt.Errorf("looking for volumes of other clusters: %w", err)
 	}
 	foreignLVs = s.foreignLVs(lvs)
 	if len(foreignLVs) > 0 {
@@ -93,14 +94,6 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 // specialCharacters matches the characters that mean something in LVM's patterns or configuration. Run replaces each with
 // ".", which matches any character, instead of escaping it.
 var specialCharacters = regexp.MustCompile(`[^A-Za-z0-9/_-]`)
-
-func listLVs(ctx context.Context, r run.Runner) ([]volume.LV, error) {
-	out, err := r.Run(ctx, "lvs", volume.LVsArgs()...)
-	if err != nil {
-		return nil, fmt.Errorf("looking for volumes of other clusters: %w", err)
-	}
-	return volume.ParseLVs(out)
-}
 
 // foreignLVs returns the volumes of other clusters' OSDs.
 func (s Shield) foreignLVs(lvs []volume.LV) []volume.LV {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/castellan-storage/castellan/internal/node/osd/rawosd"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // journalKey is the data key for unfinished OSD attempts. It has its own field manager, so storing
@@ -53,11 +54,7 @@ func (j Journal) Set(ctx context.Context, list []rawosd.Attempt) error {
 	// For an empty list, the manager applies no data, which removes its key.
 	var data map[string]any
 	if len(list) > 0 {
-		encoded, err := json.Marshal(list)
-		if err != nil {
-			return fmt.Errorf("encoding the journal of unfinished OSDs: %w", err)
-		}
-		data = map[string]any{journalKey: string(encoded)}
+		data = map[string]any{journalKey: wire.Encode(list)}
 	}
 
 	_, err := j.Client.apply(ctx, j.Target, journalManager, data)

@@ -2,8 +2,6 @@ package statusmap
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -24,12 +22,8 @@ func (c *Client) StoreReplaced(ctx context.Context, target Target, result wire.R
 		}
 	}
 
-	encoded, err := json.Marshal(compact(result))
-	if err != nil {
-		return fmt.Errorf("encoding the report of osd.%d: %w", result.OSD, err)
-	}
 	key := wire.ReplacedKeyOf(result.OSD)
-	if _, err := c.apply(ctx, target, FieldManager+"-"+key, map[string]any{key: string(encoded)}); err != nil {
+	if _, err := c.apply(ctx, target, FieldManager+"-"+key, map[string]any{key: wire.Encode(compact(result))}); err != nil {
 		return err
 	}
 
@@ -49,20 +43,6 @@ func compact(result wire.Replaced) wire.Replaced {
 
 // applyKey applies one key of the ConfigMap.
 func (c *Client) applyKey(ctx context.Context, target Target, key string, value any, manager string) error {
-	encoded, err := json.MarshalIndent(value, "", " ")
-	if err != nil {
-		return fmt.Errorf("encoding the report's %s: %w", key, err)
-	}
-
-	labels := map[string]any{"app": "rook-ceph-osd", "status": "provisioning", "node": target.Node}
-	for k, v := range target.Labels {
-		labels[k] = v
-	}
-
-	_, err = c.Apply(ctx, target.Namespace, target.Name, manager, map[string]any{
-		"apiVersion": "v1", "kind": "ConfigMap",
-		"metadata": map[string]any{"name": target.Name, "namespace": target.Namespace, "labels": labels},
-		"data":     map[string]any{key: string(encoded)},
-	})
+	_, err := c.Apply(ctx, target.Namespace, target.Name, manager, labeledMap(target, map[string]any{key: indented(value)}))
 	return err
 }

@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/castellan-storage/castellan/internal/node/osd/provision"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // FieldManager owns the report's fields.
@@ -65,25 +66,22 @@ type Target struct {
 
 // Map returns the ConfigMap for a report. data.status has the shape that users of Rook know;
 // data.devices is the full device report, data.osds the records that replacement needs.
-func Map(target Target, report provision.Report) (map[string]any, error) {
-	status, err := json.Marshal(rookStatus(target, report))
-	if err != nil {
-		return nil, fmt.Errorf("encoding the status: %w", err)
+func Map(target Target, report provision.Report) map[string]any {
+	data := map[string]any{
+		"status":   wire.Encode(rookStatus(target, report)),
+		"devices":  indented(report.Devices),
+		"osds":     indented(report.OSDs),
+		"problems": indented(report.Problems),
 	}
-	data := map[string]any{"status": string(status)}
-
-	more := map[string]any{"devices": report.Devices, "osds": report.OSDs, "problems": report.Problems}
 	if report.Swaps != nil {
-		more["swaps"] = report.Swaps
-	}
-	for key, v := range more {
-		encoded, err := json.MarshalIndent(v, "", " ")
-		if err != nil {
-			return nil, fmt.Errorf("encoding the report's %s: %w", key, err)
-		}
-		data[key] = string(encoded)
+		data["swaps"] = indented(report.Swaps)
 	}
 
+	return labeledMap(target, data)
+}
+
+// labeledMap returns the status ConfigMap with its labels and the given data.
+func labeledMap(target Target, data map[string]any) map[string]any {
 	labels := map[string]any{"app": "rook-ceph-osd", "status": "provisioning", "node": target.Node}
 	for k, v := range target.Labels {
 		labels[k] = v
@@ -93,7 +91,13 @@ func Map(target Target, report provision.Report) (map[string]any, error) {
 		"apiVersion": "v1", "kind": "ConfigMap",
 		"metadata": map[string]any{"name": target.Name, "namespace": target.Namespace, "labels": labels},
 		"data":     data,
-	}, nil
+	}
+}
+
+// indented encodes a part of a report as JSON that a person can read.
+func indented(value any) string {
+	encoded, _ := json.MarshalIndent(value, "", " ") // plain data always encodes
+	return string(encoded)
 }
 
 // rookOSD is an OSD as data.status lists it.
@@ -133,21 +137,14 @@ func rookStatus(target Target, report provision.Report) any {
 
 // Store applies the ConfigMap for the report.
 func (c *Client) Store(ctx context.Context, t Target, r provision.Report) error {
-	m, err := Map(t, r)
-	if err != nil {
-		return err
-	}
-	_, err = c.Apply(ctx, t.Namespace, t.Name, FieldManager, m)
+	_, err := c.Apply(ctx, t.Namespace, t.Name, FieldManager, Map(t, r))
 	return err
 }
 
 // Apply applies a ConfigMap as manager and returns the result as JSON. object must have the same
 // namespace and name.
 func (c *Client) Apply(ctx context.Context, namespace, name, manager string, object map[string]any) ([]byte, error) {
-	body, err := json.Marshal(object)
-	if err != nil {
-		return nil, fmt.Errorf("encoding ConfigMap %s: %w", name, err)
-	}
+	body := []byte(wire.Encode(object))
 
 	result := c.api.Patch(types.ApplyPatchType).Namespace(namespace).Resource("configmaps").Name(name).
 		Param("fieldManager", manager).Param("force", "true").Body(body).Do(ctx)

@@ -1,6 +1,7 @@
 package swap
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -112,14 +113,10 @@ func (f *finder) groupByOldDisk(pending []wire.Pending) {
 	byDisk := map[string]*group{}
 	for _, osd := range sorted {
 		// The key is the best identity that was recorded for the old disk. An OSD without any forms a group of its own.
-		key := fmt.Sprintf("osd %d", osd.OSD)
+		key := cmp.Or(osd.Old.ByPath, osd.Old.Place(), fmt.Sprintf("osd %d", osd.OSD))
 		if osd.Old.Serial != "" || osd.Old.WWN != "" {
 			// Include the slot, because some disks share a serial.
 			key = osd.Old.Serial + " " + osd.Old.WWN + " " + osd.Old.ByPath
-		} else if osd.Old.ByPath != "" {
-			key = osd.Old.ByPath
-		} else if place := osd.Old.Place(); place != "" {
-			key = place
 		}
 
 		if byDisk[key] == nil {

@@ -130,14 +130,9 @@ func contentsOf(disk device.Device) string {
 		return fmt.Sprintf("holds the %s of osd.%d", disk.OSDs[0].Role, disk.OSDs[0].ID)
 	case len(disk.Mounts) > 0:
 		return "is mounted at " + strings.Join(disk.Mounts, ", ")
-	case len(disk.Children) > 0:
-		return "has partitions or volumes on it: " + strings.Join(disk.Children, ", ")
-	case disk.FSType != "":
-		return "holds a " + disk.FSType + " signature"
-	case disk.PartTable != "":
-		return "holds a " + disk.PartTable + " partition table"
 	}
-	return ""
+
+	return disk.Contents()
 }
 
 // inUse reports whether anything but idle partitions is on a disk. The pod does not see the host's mounts, which show

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/label"
 	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 	"github.com/castellan-storage/castellan/internal/node/run"
@@ -187,11 +188,7 @@ func (z zapper) checkPurged(ctx context.Context, lv volume.LV, relation, uuid st
 // The tags are read before the OSD map. Ceph registers an OSD before its LV is tagged, so a new OSD that shows in the tags
 // is then sure to be in the map.
 func (z zapper) findOwnLVs(ctx context.Context, wanted ...wire.LV) ([]volume.LV, error) {
-	out, err := z.run.Run(ctx, "lvs", volume.LVsArgs()...)
-	if err != nil {
-		return nil, fmt.Errorf("listing volumes: %w", err)
-	}
-	all, err := volume.ParseLVs(out)
+	all, err := inspect.ListLVs(ctx, z.run)
 	if err != nil {
 		return nil, err
 	}

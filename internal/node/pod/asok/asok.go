@@ -39,10 +39,7 @@ func Query(path, prefix string, timeout time.Duration) ([]byte, error) {
 	}
 	defer conn.close()
 
-	name, err := json.Marshal(prefix)
-	if err != nil {
-		return nil, fmt.Errorf("encoding %q: %w", prefix, err)
-	}
+	name, _ := json.Marshal(prefix) // a string always encodes
 	if err := conn.send(`{"format":"json","prefix":` + string(name) + "}\x00"); err != nil {
 		return nil, fmt.Errorf("asking %s for %q: %w", path, prefix, err)
 	}

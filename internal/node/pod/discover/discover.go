@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 )
 
 // Disk is a block device in the ConfigMap's Rook-compatible format.
@@ -148,8 +149,8 @@ func readDisk(root, name string, filter Filter) (Disk, error) {
 		WWN:    attribute(dir, "wwid"),
 	}
 
-	udev, err := os.ReadFile(filepath.Join(root, "run/udev/data", "b"+majMin)) //nolint:gosec // the numbers are the kernel's
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	udev, err := inspect.ReadUdev(root, majMin)
+	if err != nil {
 		return Disk{}, err
 	}
 	device.ApplyUdev(&dev, udev)
@@ -290,10 +291,7 @@ func (d Daemon) publish(ctx context.Context, last []byte, forced bool) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	encoded, err := json.Marshal(disks)
-	if err != nil {
-		return nil, fmt.Errorf("encoding the devices: %w", err)
-	}
+	encoded, _ := json.Marshal(disks) // plain data always encodes
 
 	same := string(encoded) == string(last)
 	if same && !forced {

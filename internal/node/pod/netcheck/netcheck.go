@@ -4,6 +4,7 @@
 package netcheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -200,10 +201,7 @@ func Reach(ctx context.Context, targets []Target) string {
 	}
 	wg.Wait()
 
-	if i := slices.IndexFunc(problems, func(p string) bool { return p != "" }); i >= 0 {
-		return problems[i]
-	}
-	return ""
+	return cmp.Or(problems...)
 }
 
 // describeRoute explains why an address does not answer: there is no route, or the route uses a certain interface. The

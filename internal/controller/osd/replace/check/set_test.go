@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -14,6 +15,17 @@ import (
 )
 
 const noDB = ""
+
+// reasonOf returns "" only for a request that is accepted.
+func reasonOf(refusal *cephv1.Problem) string {
+	if refusal == nil {
+		return ""
+	}
+	if refusal.Reason == "" {
+		return "a refusal without a reason"
+	}
+	return refusal.Reason
+}
 
 // otherOSD returns the record of OSD id in req.Others.
 func otherOSD(req *check.Request, id int) *wire.OSD {
@@ -101,7 +113,7 @@ func TestMetadataSet(t *testing.T) {
 		},
 	} {
 		refusal := check.Check(metadataRequest(spec.MetadataConfirmation(5), c.change))
-		if got := refusal != nil; got != (c.wantReason != "") || got && refusal.Reason != c.wantReason {
+		if reasonOf(refusal) != c.wantReason {
 			t.Errorf("%s: the refusal is %+v, want the reason %q", c.name, refusal, c.wantReason)
 		}
 	}

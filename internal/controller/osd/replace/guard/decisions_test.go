@@ -239,7 +239,7 @@ func tableNames() map[string]any {
 		"oneCopyFewer": spec.OneCopyFewer.Added(spec.Confirmation(0)), "acceptLoss": spec.AcceptLoss.Added(spec.Confirmation(0)),
 		"watchJob": spec.WatchName("n1"), "checkJob": spec.JobName("new"),
 		"successor": func() *corev1.PersistentVolumeClaim {
-			record, _ := wire.Encode(deviceset.Record{Volumes: &wire.Volumes{Data: "new"}, Replaces: "old"})
+			record := wire.Encode(deviceset.Record{Volumes: &wire.Volumes{Data: "new"}, Replaces: "old"})
 			return &corev1.PersistentVolumeClaim{
 				Name:        "new",
 				Labels:      map[string]string{names.DeviceSetPVCIDLabel: "x"},

@@ -53,15 +53,12 @@ func Close(cl *cephv1.CephCluster, in Inputs, state plan.State) (*batchv1.Job, e
 
 		// When a metadata device is replaced, the OSD's data disk is not checked. An OSD that has lost its data disk too cannot
 		// be rebuilt, and must not hold up the others on that device.
-		if state.Saved.Set != nil && state.Saved.Set.Kind == plan.OnMetadata {
+		if state.Saved.ReplacesMetadataDevice() {
 			req.Check.Device = ""
 		}
 	}
 
-	job, err := in.build(cl, state, nodeJob)
-	if err != nil {
-		return nil, err
-	}
+	job := in.build(cl, state, nodeJob)
 
 	// The annotations let the planner and the guard tell which checks the Job's success stands for.
 	if req.Lost != nil {
@@ -78,14 +75,14 @@ func Zap(cl *cephv1.CephCluster, in Inputs, state plan.State) (*batchv1.Job, err
 	req := wire.Zap{OSD: state.ID, UUID: state.Saved.UUID, LVs: state.Saved.LeftoverLVs(), FSID: in.Cluster.FSID, MonHost: in.MonHost}
 	return in.build(cl, state, spec.NodeJob{
 		Name: spec.ZapName(state.ID), App: spec.ZapApp, Command: "zap", Request: req, Retries: 1, Deadline: closeDeadline, Writes: true,
-	})
+	}), nil
 }
 
 // Prepare builds the Job that recreates the OSD on the claimed disk, or verifies it if it exists.
 // It fails if the database or WAL cannot be reused.
 func Prepare(cl *cephv1.CephCluster, in Inputs, state plan.State) (*batchv1.Job, error) {
-	for _, part := range []*wire.Part{state.Saved.Record.DB, state.Saved.Record.WAL} {
-		if part != nil && part.LV == "" {
+	for _, part := range state.Saved.Record.MetadataParts() {
+		if part.LV == "" {
 			return nil, fmt.Errorf("osd.%d had its database or WAL on %s, which is not an LVM volume: refusing to recreate the OSD without it", state.ID, part.Path)
 		}
 	}
@@ -100,24 +97,21 @@ func Prepare(cl *cephv1.CephCluster, in Inputs, state plan.State) (*batchv1.Job,
 		Deadline: prepareDeadline,
 		Writes:   true,
 		Reports:  true,
-	})
+	}), nil
 }
 
 // build returns the Job for nodeJob, on the node of the replacement.
-func (in Inputs) build(cl *cephv1.CephCluster, state plan.State, nodeJob spec.NodeJob) (*batchv1.Job, error) {
+func (in Inputs) build(cl *cephv1.CephCluster, state plan.State, nodeJob spec.NodeJob) *batchv1.Job {
 	nodeJob.Host = state.Saved.Host
 	nodeJob.UUID = state.Saved.UUID
 	nodeJob.User = spec.PrepareUser(&cl.Spec)
 
-	job, err := spec.NodeJobOf(in.Cluster, nodeJob)
-	if err != nil {
-		return nil, fmt.Errorf("building the Job %s: %w", nodeJob.Name, err)
-	}
+	job := spec.NodeJobOf(in.Cluster, nodeJob)
 
 	// The generation lets CloseStatus discard a result if the OSD may have run since. The time is for clockSkew.
 	job.Annotations[names.DeploymentGenerationAnnotation] = strconv.FormatInt(in.Generation, 10)
 	job.Annotations[names.RequestedAtAnnotation] = in.Now.UTC().Format(time.RFC3339)
-	return podspec.WritesDisks(job), nil
+	return podspec.WritesDisks(job)
 }
 
 // replaceRequest builds the node request from the old OSD's record, not from the current spec, so that the new OSD has
@@ -186,7 +180,7 @@ func adjustForSet(req *wire.Replace, saved plan.SavedState) {
 // be preserved.
 func volumeGroupSiblings(saved plan.SavedState, others []wire.OSD) []wire.Sibling {
 	// A new metadata device gets a new volume group, which none of the recorded volumes is in.
-	if saved.Set != nil && saved.Set.Kind == plan.OnMetadata {
+	if saved.ReplacesMetadataDevice() {
 		return nil
 	}
 

@@ -331,12 +331,7 @@ func (s *facts) readDesiredWeight(ctx context.Context, snapshot *view.View) {
 	}
 
 	node, inTree := tree.OSD(s.ID)
-	var bytes int64
-	for _, n := range usage.Nodes {
-		if n.ID == s.ID {
-			bytes = n.KB * 1024
-		}
-	}
+	bytes := usageOf(usage, s.ID).KB * 1024
 	if bytes == 0 {
 		bytes = s.bootSize(ctx, osds)
 	}
@@ -376,12 +371,9 @@ func (s *facts) bootSize(ctx context.Context, osds cephosd.Client) int64 {
 // readUsage reads the OSD's usage. Ceph reports none for an out OSD, so its PGs are counted instead.
 func (s *facts) readUsage(ctx context.Context, snapshot *view.View, model capacity.Model) {
 	s.UsageKnown = true
-	for _, n := range model.Usage.Nodes {
-		if n.ID == s.ID {
-			s.PGs = n.PGs
-			s.Bytes = n.KBUsedData * 1024
-		}
-	}
+	usage := usageOf(model.Usage, s.ID)
+	s.PGs = usage.PGs
+	s.Bytes = usage.KBUsedData * 1024
 
 	if s.PGs == 0 && s.Up {
 		pgs, err := pg.New(snapshot.Cluster.Ceph).OnOSD(ctx, s.ID)
@@ -436,3 +428,13 @@ func (s *facts) readSetSafety(ctx context.Context, snapshot *view.View, ids []in
 
 // messageOf returns the message of a problem, or "" for nil.
 func messageOf(problem *cephv1.Problem) string { return ptr.Deref(problem, cephv1.Problem{}).Message }
+
+// usageOf returns what "ceph osd df" says about one OSD, or zeros if it does not list the OSD.
+func usageOf(usage cephosd.Usage, id int) cephosd.NodeUsage {
+	for _, node := range usage.Nodes {
+		if node.ID == id {
+			return node
+		}
+	}
+	return cephosd.NodeUsage{}
+}

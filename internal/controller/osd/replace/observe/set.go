@@ -45,11 +45,8 @@ func inOSDMap(snapshot *view.View, record reports.Record) bool {
 
 // hasMetadataOnAttemptDisk reports whether an OSD has its database or WAL on the attempt's disk.
 func hasMetadataOnAttemptDisk(osd wire.OSD, attempt plan.Attempt) bool {
-	return slices.ContainsFunc([]*wire.Part{osd.DB, osd.WAL}, func(part *wire.Part) bool {
-		switch {
-		case part == nil:
-			return false
-		case attempt.Serial != "" && part.Serial != "":
+	return slices.ContainsFunc(osd.MetadataParts(), func(part *wire.Part) bool {
+		if attempt.Serial != "" && part.Serial != "" {
 			return attempt.Serial == part.Serial
 		}
 		byKernelName := part.Disk != "" && attempt.Device == "/dev/"+part.Disk

@@ -32,7 +32,7 @@ func (s *facts) readMinSize(ctx context.Context, snapshot *view.View) {
 	}
 
 	sharing := savedStatesOnDevice(*s.Saved, snapshot)
-	if s.Saved.Set != nil && s.Saved.Set.Kind == plan.OnMetadata {
+	if s.Saved.ReplacesMetadataDevice() {
 		s.MinSize = plan.MinMetadataSize(sharing)
 		return
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -80,12 +81,7 @@ func (s State) block(phase cephv1.OSDReplacementPhase, reason, message string, r
 }
 
 // safetyReason returns Ceph's explanation of its answer to safe-to-destroy.
-func (s State) safetyReason() string {
-	if s.SafetyWhy == "" {
-		return "no answer"
-	}
-	return s.SafetyWhy
-}
+func (s State) safetyReason() string { return cmp.Or(s.SafetyWhy, "no answer") }
 
 // retriedAt returns the end of a message that says when a failed Job runs again. It returns "" for the zero time.
 func retriedAt(at time.Time) string {

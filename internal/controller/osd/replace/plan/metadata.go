@@ -1,10 +1,6 @@
 package plan
 
-import (
-	"slices"
-
-	"github.com/castellan-storage/castellan/internal/node/wire"
-)
+import "slices"
 
 // This file divides a new metadata device. The databases keep their sizes if they can. They usually take the whole old
 // device, so on a slightly smaller one they shrink. BlueStore keeps on the data disk what a database has no room for.
@@ -18,10 +14,8 @@ const (
 
 // MetadataBytes returns the bytes that the OSD had on its metadata device.
 func (saved SavedState) MetadataBytes() (total uint64) {
-	for _, part := range []*wire.Part{saved.Record.DB, saved.Record.WAL} {
-		if part != nil {
-			total += part.Size
-		}
+	for _, part := range saved.Record.MetadataParts() {
+		total += part.Size
 	}
 	return total
 }

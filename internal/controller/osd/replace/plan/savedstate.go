@@ -194,28 +194,26 @@ func (saved SavedState) NeedsCloseJob() bool {
 	return saved.Record.Encrypted && saved.Record.Volumes == nil
 }
 
+// ReplacesMetadataDevice reports whether the disk to pull is the OSD's metadata device, and its data disk stays.
+func (saved SavedState) ReplacesMetadataDevice() bool {
+	return saved.Set != nil && saved.Set.Kind == OnMetadata
+}
+
 // PartToPull returns the part on the disk being replaced: the data, or the database in a metadata device
 // replacement.
 func (saved SavedState) PartToPull() wire.Part {
-	if saved.Set == nil || saved.Set.Kind != OnMetadata {
+	if !saved.ReplacesMetadataDevice() {
 		return saved.Record.Data
 	}
-
-	for _, part := range []*wire.Part{saved.Record.DB, saved.Record.WAL} {
-		if part != nil {
-			return *part
-		}
-	}
-	return wire.Part{}
+	return *cmp.Or(saved.Record.DB, saved.Record.WAL, &wire.Part{})
 }
 
 // OldDisk returns the identity of the disk to pull, for matching on the node.
 func (saved SavedState) OldDisk() wire.Disk {
 	part := saved.PartToPull()
-	old := wire.Disk{
-		Serial: part.Serial, WWN: part.WWN, ByPath: part.ByPath, Enclosure: part.Enclosure, Bay: part.Bay, ByID: part.ByID,
-		Size: part.Size, Rotational: part.Rotational,
-	}
+	old := part.Location()
+	old.Size = part.Size
+	old.Rotational = part.Rotational
 
 	unidentifiedLV := part.LV != "" && part.Serial == "" && part.WWN == ""
 	switch {
@@ -240,7 +238,7 @@ func (saved SavedState) Pending(namedDisk string) wire.Pending {
 
 	// When only the metadata device is replaced, the data disk has to stay reserved for the OSD. When the data disk is
 	// replaced, the node needs to know the metadata device in case that was swapped too.
-	if saved.Set != nil && saved.Set.Kind == OnMetadata {
+	if saved.ReplacesMetadataDevice() {
 		pending.Metadata = true
 		pending.Keep = saved.Record.Data.Location()
 	} else if part := saved.Record.MetadataPart(); part != nil {
@@ -277,36 +275,27 @@ func LV(part *wire.Part) *wire.LV {
 	if part == nil || part.LV == "" {
 		return nil
 	}
-
-	device := part.ByID
-	if device == "" {
-		device = part.ByPath
-	}
-
-	return &wire.LV{VG: part.VG, Name: part.LV, UUID: part.LVUUID, Size: part.Size, Device: device}
+	return &wire.LV{VG: part.VG, Name: part.LV, UUID: part.LVUUID, Size: part.Size, Device: cmp.Or(part.ByID, part.ByPath)}
 }
 
 // DataDevice returns the path of the new OSD's data disk: the old one in a metadata device
 // replacement, otherwise the claimed one ("" if none yet).
 func (saved SavedState) DataDevice() string {
-	if saved.Set == nil || saved.Set.Kind != OnMetadata {
-		if saved.Attempt == nil {
-			return ""
-		}
-		return saved.Attempt.Device
+	if saved.ReplacesMetadataDevice() {
+		return saved.OwnDisk()
 	}
-	return saved.OwnDisk()
+	if saved.Attempt == nil {
+		return ""
+	}
+	return saved.Attempt.Device
 }
 
 // OwnDisk returns the most stable path of the old OSD's data disk.
 func (saved SavedState) OwnDisk() string {
 	data := saved.Record.Data
-	for _, path := range []string{data.ByID, data.ByPath} {
-		if path != "" {
-			return path
-		}
+	if link := cmp.Or(data.ByID, data.ByPath); link != "" {
+		return link
 	}
-
 	if data.Disk != "" {
 		return "/dev/" + data.Disk
 	}
@@ -322,16 +311,11 @@ func (saved SavedState) DescribeDisk() string {
 	// The by-path link is preferred because it tells the user where the disk is. The path of a logical volume does not, so
 	// the disk below it is named instead.
 	part := saved.PartToPull()
-	path := part.ByPath
-	if path == "" {
-		path = part.ByID
+	devicePath := part.Path
+	if part.LV != "" && part.Disk != "" {
+		devicePath = "/dev/" + part.Disk
 	}
-	if path == "" && part.LV != "" && part.Disk != "" {
-		path = "/dev/" + part.Disk
-	}
-	if path == "" {
-		path = part.Path
-	}
+	path := cmp.Or(part.ByPath, part.ByID, devicePath)
 
 	var facts []string
 	if part.Serial != "" {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -35,7 +36,7 @@ func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
 	// Ceph and Kubernetes each lag behind the other at times. The sibling runs if either says so, and is stopped only if
 	// both do.
 	sibling.Running = sibling.Running || deployment.Status.ReadyReplicas > 0
-	scaledDown := deployment.Spec.Replicas != nil && *deployment.Spec.Replicas == 0
+	scaledDown := ptr.Deref(deployment.Spec.Replicas, 1) == 0
 	sibling.Stopped = scaledDown && len(v.PodsOf(member.ID)) == 0 && !bool(osd.Up)
 
 	saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], member.ID)
