@@ -384,14 +384,14 @@ func (s *Observed) explainMoves(step *kit.Wait) *kit.Wait {
 
 // heldMovesCondition returns the condition that names the mons whose move waits for the user: because rollouts are paused,
 // because a move has failed, or because the mon was adopted as it is.
-func (s *Observed) heldMovesCondition() kit.Condition {
+func (s *Observed) heldMovesCondition(cl *cephv1.CephCluster) kit.Condition {
 	held := func(reason, message string, remedy advice.Remedy) kit.Condition {
 		return kit.Reporting(names.ConditionMonMoveHeld, cephv1.Problem{Reason: reason, Severity: cephv1.Warning, Message: message, Remedy: remedy})
 	}
 
 	moving := s.State.ToMove()
 	if len(moving) > 0 && s.State.Paused {
-		return held(rollout.ReasonPaused, s.describeMoves(moving), advice.Do("remove the annotation "+names.PauseRolloutAnnotation+" from the CephCluster"))
+		return held(rollout.ReasonPaused, s.describeMoves(moving), rollout.Resume(cl))
 	}
 
 	staying := slices.DeleteFunc(s.State.List.IDs(), func(id string) bool {

@@ -185,7 +185,8 @@ func TestAdoptionMovesNoMon(t *testing.T) {
 
 	for _, when := range []string{"during", "after"} {
 		observed := fixture.observe(notOnN1)
-		if moving, held := observed.State.ToMove(), observed.heldMovesCondition(); len(moving) > 0 || !strings.Contains(held.Message, "mons move a") {
+		held := observed.heldMovesCondition(fixture.cl)
+		if moving := observed.State.ToMove(); len(moving) > 0 || !strings.Contains(held.Message, "mons move a") {
 			t.Errorf("%s the adoption, %v move with the condition %q; want none, and the command", when, moving, held.Message)
 		}
 		fixture.deployments["a"] = observed.desiredDeployment(fixture.cl, "a")

@@ -54,14 +54,14 @@ func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Conditi
 			Reason: "MonsPredateSetting", Severity: cephv1.Warning, Subject: namePrefix + id,
 			Message: fmt.Sprintf("spec.network.connections began to require msgr2 after the creation of mon.%s, so its port %d still accepts "+
 				"unencrypted msgr1 connections", id, endpoints.PortV1),
-			Remedy: advice.Do("replace it with a new mon, which uses msgr2 alone").Plugin(cl.Namespace, "mons move %s", id),
+			Remedy: advice.Do("replace it with a new mon, which uses msgr2 alone and needs a free node").Plugin(cl.Namespace, "mons move %s", id),
 		})
 	}
 
 	return []kit.Condition{
 		kit.Reporting(names.ConditionMonEndpointsDeleted, deleted...),
 		kit.Reporting(names.ConditionMonMessengerV1, msgr1...),
-		observed.heldMovesCondition(),
+		observed.heldMovesCondition(cl),
 		observed.refusedVolumesCondition(cl),
 	}
 }

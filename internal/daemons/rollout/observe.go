@@ -42,6 +42,7 @@ func Observe(ctx context.Context, group Group) (State, error) {
 	}
 
 	state := State{kind: group.Type, now: kit.Now(ctx), limit: max(group.Limit, 1), noQuorum: group.NoQuorum, paused: Paused(group.Cluster)}
+	state.resume = Resume(group.Cluster)
 	state.soakTime = group.soakTime()
 	state.cannotStart = cmp.Or(network.Detached(group.Cluster), group.CannotStart)
 	if v := group.Cluster.Status.CephVersion; v != nil {

@@ -43,6 +43,8 @@ type State struct {
 	dryRuns int
 	// paused is the result of Paused, and noQuorum is Group.NoQuorum.
 	paused, noQuorum bool
+	// resume is the result of Resume.
+	resume advice.Remedy
 	// cannotStart is set while no new pod can get its networks or read its ceph.conf, or by Group.CannotStart.
 	cannotStart *kit.Wait
 
@@ -158,8 +160,7 @@ func (s State) next() decision {
 	case len(outdated) == 0:
 		return decision{wait: notBackWait(s.where(func(m *member) bool { return m.stoppedAndAwaited() || m.untried }))}
 	case s.paused:
-		return decision{wait: &kit.Wait{Reason: ReasonPaused, Message: "the rollout is paused", Severity: cephv1.Blocked, For: pollBlocked,
-			Remedy: advice.Do("remove the annotation %s from the CephCluster to resume", names.PauseRolloutAnnotation)}}
+		return decision{wait: &kit.Wait{Reason: ReasonPaused, Message: "the rollout is paused", Severity: cephv1.Blocked, For: pollBlocked, Remedy: s.resume}}
 	case s.cannotStart != nil:
 		return decision{wait: s.cannotStart}
 	case s.stale:

@@ -29,6 +29,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -39,6 +40,12 @@ import (
 // Paused reports whether a cluster has names.PauseRolloutAnnotation.
 func Paused(cl *cephv1.CephCluster) bool {
 	return cl.Annotations[names.PauseRolloutAnnotation] == "true"
+}
+
+// Resume returns the remedy that ends the pause.
+func Resume(cl *cephv1.CephCluster) advice.Remedy {
+	return advice.Do("remove the annotation that pauses rollouts, also from Git if it is there").
+		Kubectl(cl.Namespace, "annotate cephcluster %s %s-", cl.Name, names.PauseRolloutAnnotation)
 }
 
 // Holder names a rollout in the disruption budget.

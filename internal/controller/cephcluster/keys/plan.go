@@ -162,7 +162,7 @@ func (p *planner) whyNotRotateDaemons() *kit.Wait {
 
 	// A daemon gets its new key only by restarting, so no key is issued while the operator cannot restart every daemon.
 	if rollout.Paused(p.cluster.Object) {
-		return held(advice.Do("remove the annotation "+names.PauseRolloutAnnotation), "keys are not rotated while restarts are paused")
+		return held(rollout.Resume(p.cluster.Object), "keys are not rotated while restarts are paused")
 	}
 	if len(p.unadopted) > 0 {
 		return held(advice.Do("remove the label "+names.DoNotReconcileLabel+" from them and their resources, if they have it"),
