@@ -306,14 +306,14 @@ func (o Observed) reportStopped(cl *cephv1.CephCluster) kit.Plan {
 	for _, pod := range o.Terminating {
 		left = append(left, pod.Name)
 	}
+
+	var plan kit.Plan
 	if len(left) > 0 {
 		stopped.Message += ", but these may still run on their nodes: " + kit.Few(left)
-	}
-
-	plan := kit.Plan{Events: []kit.Event{{Reason: stopped.Reason, Message: stopped.Message}}}
-	if len(left) > 0 {
 		plan.Next = pollIdle
 	}
+
+	plan.Events = []kit.Event{{Reason: stopped.Reason, Message: stopped.Message}}
 	plan.Conditions = []kit.Condition{kit.Reporting(names.ConditionStopped, stopped)}
 	return plan
 }

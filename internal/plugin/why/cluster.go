@@ -106,7 +106,7 @@ func (f *Finding) unavailable(cause *Finding) *Finding {
 }
 
 // statedElsewhere matches the reports that a component repeats, that have findings of their own, or that only inform.
-var statedElsewhere = ofType(names.ConditionCephxKeysRotated, names.ConditionDeletionIsBlocked, names.ConditionStopped, names.ConditionNodeMaintenance)
+var statedElsewhere = ofType(names.ConditionCephxKeysRotated, names.ConditionDeletionIsBlocked, names.ConditionNodeMaintenance)
 
 // repeatsOther reports whether another finding about a cluster says what one of its reports says.
 func (q *inquiry) repeatsOther(cl *cephv1.CephCluster, r cephv1.Problem) bool {
@@ -268,7 +268,8 @@ func (q *inquiry) deniedDaemons(f *Finding, namespace string) []*Finding {
 func stoppedCluster(cl *cephv1.CephCluster) *Finding {
 	f := newFinding("Ceph").is(Problem, "%s", downtime.Paused(cl).Message)
 	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionStopped); c != nil {
-		f.is(Problem, "%s", plugin.ConditionProblems(cl, *c)[0].Statement())
+		reported := plugin.ConditionProblems(cl, *c)[0]
+		f.is(Problem, "%s", reported.Statement()).suggest(reported.Remedy)
 	}
 	if downtime.Requested(cl) {
 		return f.suggest(downtime.StartRemedy(cl))

@@ -134,7 +134,7 @@ func (q *inquiry) isRefuted(namespace string, r cephv1.Problem) bool {
 		"OSDsNotUp":           osds.NumUp > 0,
 		"OSDDown":             inCeph.nodeByName[r.Subject].Status == "up",
 		budget.ReasonNotClean: allServe,
-		budget.ReasonOSD:      allServe && !r.NeedsPerson(), // ok-to-stop can also refuse for good, as for a pool's min_size
+		budget.ReasonOSD:      allServe && plugin.InProgress(r, q.Now()), // a refusal can also last, as for a pool's min_size or outdated statistics
 	}[r.Reason]
 }
 
@@ -182,7 +182,7 @@ func effectOfReport(r cephv1.Problem) effect {
 		// The daemon's pod says what fails, and only the report knows that an edit has caused it.
 		return effect{message: "their update has stopped, because " + r.Subject + " has not come back from it", tip: r.Remedy}
 	case r.Reason == "MonOutOfQuorum":
-		return effect{message: r.Message, supersedesPrefix: "mon."}
+		return effect{message: r.Message, supersedesPrefix: "mon.", tip: r.Remedy}
 	}
 	return effect{}
 }
