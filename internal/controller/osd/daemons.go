@@ -352,12 +352,18 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 func (s *DaemonObserved) awaitLeftoverPod(namespace string, id int) *kit.Wait {
 	osd := ceph.OSDName(id)
 	pod := s.LeftoverPods[id]
-	return &kit.Wait{
+	wait := &kit.Wait{
 		Reason: "OldPodExists", Subject: osd, For: 2 * time.Second,
 		Message: fmt.Sprintf("%s is not started: its pod %s on node %s still exists, and an OSD must not run twice", osd, pod, s.leftoverPodNodes[id]),
 		Remedy: advice.Do("start the pod's node").
 			Then("only if that is switched off for good, delete the pod").Kubectl(namespace, "delete pod %s --force", pod),
 	}
+
+	// Only the node's kubelet ends a pod, so waiting does not help while the node is away.
+	if !kube.NodeReady(s.Nodes[s.leftoverPodNodes[id]]) {
+		wait.Severity = cephv1.Blocked
+	}
+	return wait
 }
 
 // awaitFirstBoot returns a wait for OSDs that have never been up. OSDs that went down later are reported

@@ -18,6 +18,7 @@ func RequestAbandon(o OSD) (Request, error) {
 	}
 
 	// Only an OSD that is destroyed and is not getting a new disk can be abandoned. The first case that applies says why not.
+	// A new OSD that its node cannot verify has neither succeeded nor failed, and never will if that node is gone.
 	switch {
 	case o.annotation(names.ReplaceAbandonAnnotation) == spec.AbandonConfirmation(o.ID):
 		return Request{Message: fmt.Sprintf("osd.%d: abandonment was already requested", o.ID)}, nil
@@ -28,7 +29,7 @@ func RequestAbandon(o OSD) (Request, error) {
 		return Request{}, fmt.Errorf("osd.%d is not being replaced: only an OSD that a replacement has destroyed can be abandoned", o.ID)
 	case !o.destroyed():
 		return Request{}, fmt.Errorf("osd.%d is not destroyed yet: cancel its replacement with `kubectl castellan osd replace cancel %d`", o.ID, o.ID)
-	case o.phase() == cephv1.OSDReplacementProvisioning && !o.accepted().PrepareFailed:
+	case o.phase() == cephv1.OSDReplacementProvisioning && !o.accepted().PrepareFailed && o.Replacement.Reason != "NotVerified":
 		return Request{}, fmt.Errorf("a new disk is being prepared for osd.%d: wait until that succeeds or fails", o.ID)
 	}
 

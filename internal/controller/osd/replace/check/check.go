@@ -240,10 +240,16 @@ func notUnderMaintenance(req Request) *cephv1.Problem {
 
 // disksRecorded requires a record of the OSD's disks. The later checks and the saved state are built from it.
 func disksRecorded(req Request) *cephv1.Problem {
-	if req.Record == nil || req.Record.UUID == "" || req.Record.Data.Path == "" {
-		return refuse("DiskUnknown", req.Rescan, "no node has reported the disk of osd.%d, so the disk to pull cannot be identified", req.ID)
+	if req.Record != nil && req.Record.UUID != "" && req.Record.Data.Path != "" {
+		return nil
 	}
-	return nil
+
+	// No scan finds a disk that has died before the cluster was adopted. A removal can do without it.
+	remedy := req.Rescan
+	if req.Operation != spec.Remove {
+		remedy = remedy.Otherwise(req.instead("then, if its disk is dead, remove the OSD; a new disk becomes a new OSD", "remove"))
+	}
+	return refuse("DiskUnknown", remedy, "no node has reported the disk of osd.%d, so the disk to pull cannot be identified", req.ID)
 }
 
 // recreatable requires the database and WAL to be LVM volumes, the only kind the new OSD can

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -223,12 +224,7 @@ func NonMembers(saved plan.SavedState, others []wire.OSD) []string {
 
 // describeDisk describes a disk for messages.
 func describeDisk(part wire.Part) string {
-	path := part.ByPath
-	for _, fallback := range []string{part.ByID, part.Path} {
-		if path == "" {
-			path = fallback
-		}
-	}
+	path := cmp.Or(part.ByPath, part.ByID, part.Path)
 	if part.Serial != "" {
 		return path + " (serial " + part.Serial + ")"
 	}

@@ -8,6 +8,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -267,8 +268,8 @@ func newSavedState(snapshot *view.View, id int, record reports.Record, model cap
 		},
 	}
 
-	if deployment := snapshot.Deployments[id]; deployment != nil && deployment.Spec.Replicas != nil {
-		saved.Before.Replicas = *deployment.Spec.Replicas
+	if deployment := snapshot.Deployments[id]; deployment != nil {
+		saved.Before.Replicas = ptr.Deref(deployment.Spec.Replicas, 1)
 	}
 	for _, usage := range model.Usage.Nodes {
 		if usage.ID == id {
