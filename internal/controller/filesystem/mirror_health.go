@@ -1,6 +1,7 @@
 package filesystem
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,8 +29,8 @@ func (s *mirrorState) healthCondition(checkDisabled bool) kit.Condition {
 		return kit.Condition{Type: names.ConditionMirroringHealthy}
 	case checkDisabled:
 		return copies.CheckDisabled()
-	case s.syncBlocker() != nil, len(peers) == 0 && len(s.declared) > 0:
-		// Nothing can be sent, or the declared peer has not been added yet. MirroringReady says why.
+	case cmp.Or(s.syncBlocker(), s.planSchedules().Wait) != nil, len(peers) == 0 && len(s.declared) > 0:
+		// Nothing can be sent, a schedule of the spec is inactive, or the declared peer has not been added yet. MirroringReady says why.
 		return copies.NotChecked(kit.SeeCondition(names.ConditionMirroringReady))
 	}
 

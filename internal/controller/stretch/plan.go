@@ -45,11 +45,12 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		// The rule is created only once mons and OSDs are in place, so that a wrong subFailureDomain can be corrected until then.
 		plan.Do = []kit.Action{pools.AddRule{Rule: observed.newRule(crushRoot(cl))}}
 	case enabled:
-		// The most urgent problem is reported.
+		// The most urgent problem is reported. A host in the wrong zone comes before the shortage that it leaves in its own.
 		problem := cmp.Or(
 			observed.outage(dataZones),
-			badTopology,
+			observed.outsideDataZones(),
 			observed.zoneMismatch(),
+			observed.tooFewDomains(dataZones),
 			observed.unprotectedPool(),
 			observed.externalMon(cl),
 			observed.quorumNeedsOneZone(),

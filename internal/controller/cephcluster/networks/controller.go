@@ -48,6 +48,8 @@ const guide = "guides/networking.md"
 
 var restoreQuorum = advice.Do("restore the quorum")
 
+const reasonCheckFailed = "NetworkCheckFailed"
+
 // Net is the network as the operator's own pod sees it.
 type Net interface {
 	// Reach is netcheck.Reach.
@@ -247,7 +249,7 @@ func (s *state) checkWait(cl *cephv1.CephCluster) *kit.Wait {
 func (s *state) describeFailure(cl *cephv1.CephCluster, failed cephv1.Problem) cephv1.Problem {
 	remedy := advice.Remedy(failed.Remedy)
 	if s.changing {
-		return refusal(cl, "NetworkCheckFailed", failed.Message, remedy.Guide(guide)).Problem
+		return refusal(cl, reasonCheckFailed, failed.Message, remedy.Guide(guide)).Problem
 	}
 
 	routes := advice.Do("to mount volumes, a node needs an address on the public network, a route to the daemons and a route back").Guide(guide)

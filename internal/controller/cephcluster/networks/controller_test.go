@@ -238,7 +238,7 @@ func TestSkippingCoversOneChange(t *testing.T) {
 	f.intercept = func(string) (string, error) { return "", errors.New("timed out") }
 	f.play(t,
 		setNetwork(multus),
-		reports("MonsNotReady", names.SkipNetworkCheckAnnotation+"=2"),
+		reports("NetworkCheckFailed", names.SkipNetworkCheckAnnotation+"=2"),
 		shows(defaultNetwork),
 		ct.Edit(ct.Cluster(), func(cl *cephv1.CephCluster) {
 			cl.Annotations = map[string]string{names.SkipNetworkCheckAnnotation: strconv.FormatInt(cl.Generation, 10)}

@@ -276,7 +276,7 @@ func (c *controller) readTopology(ctx context.Context, cl *cephv1.CephCluster, o
 	found.osds, err = runningOSDs(ctx, observed.cluster.Ceph, osdNodes)
 	if err != nil && observed.changing {
 		message := "the addresses of the OSDs cannot be read: " + err.Error()
-		observed.blockers = append(observed.blockers, *refusal(cl, "MonsNotReady", message, restoreQuorum))
+		observed.blockers = append(observed.blockers, *refusal(cl, reasonCheckFailed, message, restoreQuorum))
 	}
 	return found, nil
 }
@@ -316,7 +316,7 @@ func (c *controller) blockEncryptionForMsgr1Clients(ctx context.Context, cl *cep
 	clients, count, err := msgr1Clients(ctx, cephmon.New(observed.cluster.Ceph))
 	switch {
 	case err != nil:
-		observed.blockers = append(observed.blockers, *refusal(cl, "MonsNotReady", field+"the clients cannot be listed: "+err.Error(), restoreQuorum))
+		observed.blockers = append(observed.blockers, *refusal(cl, reasonCheckFailed, field+"the clients cannot be listed: "+err.Error(), restoreQuorum))
 	case count > 0:
 		observed.blockers = append(observed.blockers, *refusal(cl, "ClientsUseMsgr1",
 			fmt.Sprintf(field+"%d connections use msgr1, which cannot be encrypted: %s", count, kit.Few(clients)),
