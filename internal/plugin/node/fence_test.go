@@ -159,17 +159,18 @@ func TestFenceNode(t *testing.T) {
 // Unfence succeeds only once the operator has answered and the node's entry shows that it is no longer blocklisted.
 func TestUnfenceNode(t *testing.T) {
 	const key = names.UnfenceNodesAnnotation
-	const succeeds = "{n1 is no longer blocklisted [] } <nil>" // the outcome, and no error
+	const succeeds = "{n1 is no longer blocklisted at 10.0.0.1 [] } <nil>" // the outcome, and no error
 	fenced := reported(cephv1.NodeFenced)
 	answered := requests(key, "") // the operator removes a request that it has dealt with
 	nameReused := func(w *plugintest.World) {
-		mergeStatus(w, w.Cluster, `{"lostNodes":[{"name":"n1","state":"Lost","reason":"NameReused"}]}`)
+		mergeStatus(w, w.Cluster, `{"lostNodes":[{"name":"n1","state":"Lost","reason":"NameReused","addresses":["10.0.0.1"]}]}`)
 	}
 
 	for name, c := range map[string]scenario{
-		"gone for good":       {before: together(fenced, nodeDeleted), during: []change{together(unreported, answered)}, want: succeeds},
-		"status lags":         {before: reported(cephv1.NodeBlocklisted), during: []change{answered, reported(cephv1.NodeLost)}, want: succeeds},
-		"an incomplete fence": {before: nameReused, during: []change{together(unreported, answered)}, want: succeeds},
+		"gone for good":           {before: together(fenced, nodeDeleted), during: []change{together(unreported, answered)}, want: succeeds},
+		"status lags":             {before: reported(cephv1.NodeBlocklisted), during: []change{answered, reported(cephv1.NodeLost)}, want: succeeds},
+		"an incomplete fence":     {before: nameReused, during: []change{together(unreported, answered)}, want: succeeds},
+		"the successor is fenced": {before: nameReused, during: []change{together(fenced, answered)}, want: succeeds},
 
 		"not listed": {want: "neither Fenced nor Blocklisted"},
 		"only lost":  {before: reported(cephv1.NodeLost), want: "neither Fenced nor Blocklisted"},

@@ -39,6 +39,9 @@ func Unfence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, 
 		entry := plugin.LostNode(cluster, name)
 		unchanged := entry != nil && entry.State == before.State && entry.Reason == before.Reason
 
+		// A lost machine that has taken the name may get a fence of its own as soon as the earlier one is lifted.
+		lifted := !isBlocklisted(entry) || before.Reason == "NameReused"
+
 		// The order matters: the cases after the second apply only once the operator has removed the request.
 		// A node with an incomplete fence was not Blocklisted to begin with, so success also needs a change of its entry.
 		switch {
@@ -46,7 +49,7 @@ func Unfence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, 
 			return "the operator: " + plugin.DescribeLostNode(entry), nil
 		case isRequested(cluster, names.UnfenceNodesAnnotation, name):
 			return "the operator to finish", nil
-		case !isBlocklisted(entry) && !unchanged:
+		case lifted && !unchanged:
 			return "", nil
 		case lagPolls < statusLagPolls:
 			lagPolls++
@@ -57,7 +60,7 @@ func Unfence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, 
 	if err != nil {
 		return none, stillRequested(err, cluster, names.UnfenceNodesAnnotation, name)
 	}
-	return plugin.Done("%s is no longer blocklisted", name), nil
+	return plugin.Done("%s is no longer blocklisted at %s", name, strings.Join(before.Addresses, ", ")), nil
 }
 
 func isBlocklisted(n *cephv1.LostNode) bool {
