@@ -36,7 +36,7 @@ type Plugin struct {
 	Now func() time.Time
 	// PollInterval is the time between two polls while a command waits. If it is 0, each wait has its own default.
 	PollInterval time.Duration
-	// BetweenPolls, if set, runs after each poll of Await that has found something pending. Tests move a simulated cluster in it.
+	// BetweenPolls, if set, runs in NextPoll, after each poll that has found something pending. Tests move a simulated cluster in it.
 	BetweenPolls func()
 	// Timeout limits each Await; 0 means no limit.
 	Timeout time.Duration

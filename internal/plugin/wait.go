@@ -46,14 +46,23 @@ func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (strin
 			}
 		}
 
-		if p.BetweenPolls != nil {
-			p.BetweenPolls()
-		}
-		select {
-		case <-ctx.Done():
+		if !p.NextPoll(ctx, tick) {
 			return fmt.Errorf("waiting for %s: %w", awaited, context.Cause(ctx))
-		case <-tick.C:
 		}
+	}
+}
+
+// NextPoll waits for the next tick, and returns false if ctx ends first.
+func (p *Plugin) NextPoll(ctx context.Context, tick *time.Ticker) bool {
+	if p.BetweenPolls != nil {
+		p.BetweenPolls()
+	}
+
+	select {
+	case <-ctx.Done():
+		return false
+	case <-tick.C:
+		return true
 	}
 }
 

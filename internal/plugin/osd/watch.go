@@ -182,11 +182,9 @@ func Follow(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, submit
 			return errors.Join(append(w.failures, w.log.End())...)
 		}
 
-		select {
-		case <-ctx.Done():
+		if !p.NextPoll(ctx, tick) {
 			writeStatusCommand(w.log.Page(), "Follow it with:", c)
 			return errors.Join(append(w.failures, w.log.End(), plugin.StoppedWatching(ctx))...)
-		case <-tick.C:
 		}
 	}
 }
