@@ -13,7 +13,10 @@ import (
 const marksFile = "testdata/reasons.txt"
 
 // withoutCommand has the marks of marksFile, which explains them, and whether each claims that the remedy has no command.
-var withoutCommand = map[string]bool{"no problem": true, "progress": true, "no command": true, "judgement": false, "not followed": false}
+var withoutCommand = map[string]bool{"no problem": true, "progress": true, "no command": true, "shows": false, "judgement": false}
+
+// mark is a line of marksFile. Only a reason with a command has a note, which justifies the mark.
+type mark struct{ name, note string }
 
 // A new reason needs a situation in TestEveryRemedyWorks, or a mark that says why it has none.
 func TestEveryReasonIsFollowedOrMarked(t *testing.T) {
@@ -30,7 +33,7 @@ func TestEveryReasonIsFollowedOrMarked(t *testing.T) {
 
 	for _, reason := range slices.Sorted(maps.Keys(reasons)) {
 		uses := reasons[reason]
-		switch mark := marks[reason]; {
+		switch mark := marks[reason].name; {
 		case mark == "" && !followed[reason]:
 			t.Errorf("%s: the reason %s needs a situation in TestEveryRemedyWorks, or a mark in %s", s.where(uses[0]), reason, marksFile)
 		case mark != "" && followed[reason]:
@@ -46,27 +49,63 @@ func TestEveryReasonIsFollowedOrMarked(t *testing.T) {
 	}
 }
 
+// readers are the commands that only read, apart from those of ceph, which describes its own.
+var readers = []string{
+	"kubectl describe volumeattachments", "events --for job/", "status --devices", "bucket ls",
+	"rbd mirror pool status", "sync error list", "sync status",
+}
+
+func TestCommandsThatOnlyShowChangeNothing(t *testing.T) {
+	s := readProduct(t)
+	var texts []string
+	s.each(func(folder string, node ast.Node) {
+		if literal, ok := node.(*ast.BasicLit); ok {
+			texts = append(texts, s.text(folder, literal))
+		}
+	})
+
+	permissions := readCephCommands(t)
+	for reason, mark := range readMarks(t) {
+		if mark.name != "shows" {
+			continue
+		}
+		for command := range strings.SplitSeq(mark.note, ", ") {
+			ofCeph, isCeph := strings.CutPrefix(command, "ceph ")
+			reads := isCeph && permissions[ofCeph] == "r"
+			if !reads && !slices.Contains(readers, command) {
+				t.Errorf("%s: %q is not known to only read", reason, command)
+			}
+			if !slices.ContainsFunc(texts, func(text string) bool { return strings.HasPrefix(text, command) }) {
+				t.Errorf("%s: the product does not have the command %q", reason, command)
+			}
+		}
+	}
+}
+
 // readMarks returns the mark of each reason.
-func readMarks(t *testing.T) map[string]string {
+func readMarks(t *testing.T) map[string]mark {
 	text, err := os.ReadFile(marksFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	marks := map[string]string{}
-	mark := ""
+	marks := map[string]mark{}
+	section := ""
 	for line := range strings.Lines(string(text)) {
 		line, _, _ = strings.Cut(line, "#")
 		line = strings.TrimSpace(line)
-		_, known := withoutCommand[mark]
+		reason, note, _ := strings.Cut(line, ": ")
+		needsNoNote, known := withoutCommand[section]
 		switch {
 		case line == "":
 		case strings.HasPrefix(line, "["):
-			mark = strings.Trim(line, "[]")
-		case !known || marks[line] != "":
-			t.Errorf("%s: %s has the marks %q and %q, want one of %q", marksFile, line, marks[line], mark, slices.Sorted(maps.Keys(withoutCommand)))
+			section = strings.Trim(line, "[]")
+		case !known || marks[reason].name != "":
+			t.Errorf("%s: %s has the marks %q and %q, want one of %q", marksFile, reason, marks[reason].name, section, slices.Sorted(maps.Keys(withoutCommand)))
+		case note == "" && !needsNoNote:
+			t.Errorf("%s: %s is marked %q, so its line must go on after a colon", marksFile, reason, section)
 		default:
-			marks[line] = mark
+			marks[reason] = mark{section, note}
 		}
 	}
 	return marks

@@ -8,6 +8,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/test/lib/follow"
+	"github.com/castellan-storage/castellan/test/lib/operator"
 )
 
 // hands has the user's actions in the simulated world, by reason.
@@ -19,16 +20,37 @@ type situation struct {
 	reasons []string
 	// nodes is 4 by default, so that the data of one OSD has somewhere to go.
 	nodes int
-	spec  func(*cephv1.CephCluster)
+	// prepare runs before the cluster is created.
+	prepare func(w *world)
+	spec    func(*cephv1.CephCluster)
+	// operator changes what the operator is built from.
+	operator func(*world, *operator.Parts)
 	// cause causes the fault, and returns what the user can do besides running commands.
 	cause func(w *world) hands
+}
+
+// situations returns those of all subjects, each of which has its own file.
+func situations(yield func(string, situation) bool) {
+	for _, subject := range []map[string]situation{
+		osdSituations, replacementSituations, refusalSituations, nodeSituations, fencingSituations, monSituations, recoverySituations,
+		rolloutSituations, settingSituations, stopSituations, stretchSituations, poolSituations, mirroringSituations,
+	} {
+		for name, s := range subject {
+			if !yield(name, s) {
+				return
+			}
+		}
+	}
 }
 
 func TestEveryRemedyWorks(t *testing.T) {
 	for name, s := range situations {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := emptyWorld(t, cmp.Or(s.nodes, 4))
+			w := worldWith(t, cmp.Or(s.nodes, 4), s.operator)
+			if s.prepare != nil {
+				s.prepare(w)
+			}
 			if s.spec == nil {
 				w.install()
 			} else {
@@ -43,7 +65,7 @@ func TestEveryRemedyWorks(t *testing.T) {
 				t.Error("status has given no advice")
 			}
 			for _, reason := range s.reasons {
-				if !slices.ContainsFunc(followed, func(a follow.Advice) bool { return a.Reason == reason }) {
+				if !slices.ContainsFunc(followed, func(a follow.Advice) bool { return a.Reason == reason || slices.Contains(a.Covers, reason) }) {
 					t.Errorf("followed %v, want the advice for %s among that", followed, reason)
 				}
 			}

@@ -17,11 +17,38 @@ var (
 	placeholder = regexp.MustCompile(`\{[a-z ]+\}`)
 	// unknownName matches a command of the plugin whose name is not a constant.
 	unknownName = regexp.MustCompile(`^kubectl castellan -n \S+ (osd |bucket )?` + unknown)
+	// cephArguments matches a command for the program ceph, unless its name is not a constant.
+	cephArguments = regexp.MustCompile(`^kubectl castellan -n \S+ ceph ([a-z].*)`)
 )
+
+// readCephCommands returns the permission that each command of real Ceph needs, such as "r" or "rw".
+func readCephCommands(t *testing.T) map[string]string {
+	text, err := os.ReadFile("../../internal/testing/cephtest/testdata/commands-20.2.4.tsv")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	permissions := map[string]string{}
+	for line := range strings.Lines(string(text)) {
+		columns := strings.Split(line, "\t")
+		permissions[columns[0]] = columns[2]
+	}
+	return permissions
+}
+
+func beginsWithCommand(args string, commands map[string]string) bool {
+	for command := range commands {
+		if strings.HasPrefix(args+" ", command+" ") {
+			return true
+		}
+	}
+	return false
+}
 
 // A command whose name is known only at run time is left to follow.User.Status, which checks each command that it meets.
 func TestPluginAcceptsEveryCommandOfARemedy(t *testing.T) {
 	s := readProduct(t)
+	inCeph := readCephCommands(t)
 	checked := 0
 	s.each(func(folder string, node ast.Node) {
 		call, ok := node.(*ast.CallExpr)
@@ -44,6 +71,9 @@ func TestPluginAcceptsEveryCommandOfARemedy(t *testing.T) {
 		checked++
 		if err := follow.Parse(command); err != nil {
 			t.Errorf("%s: %v", s.where(call), err)
+		}
+		if args := cephArguments.FindStringSubmatch(command); args != nil && !beginsWithCommand(args[1], inCeph) {
+			t.Errorf("%s: Ceph has no command %q", s.where(call), args[1])
 		}
 	})
 

@@ -1,11 +1,13 @@
 // Package remedies tests the advice of "kubectl castellan status" by following it, with the user of package follow.
 //
-// situations_test.go has a fault for each reason that is followed, and testdata/reasons.txt says why the other reasons have none.
+// The files that are named after a subject, such as mons_test.go, have a fault for each reason that is followed.
+// testdata/reasons.txt says why the other reasons have none.
 package remedies
 
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"runtime/debug"
 	"slices"
@@ -23,9 +25,14 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+	"github.com/castellan-storage/castellan/internal/testing/apptest"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
 	"github.com/castellan-storage/castellan/test/lib/follow"
 	"github.com/castellan-storage/castellan/test/lib/operator"
 	"github.com/castellan-storage/castellan/test/lib/rig"
@@ -35,6 +42,7 @@ import (
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.Discard())
 	debug.SetGCPercent(400) // many small worlds: memory is cheaper than time
+	cli.Parallel = 1        // the world moves while a command waits, and only one goroutine may move it
 	os.Exit(m.Run())
 }
 
@@ -42,13 +50,27 @@ func TestMain(m *testing.M) {
 type world struct {
 	*rig.Memory
 	user *follow.User
+	// apps, if set, simulates the machines that mount volumes.
+	apps *apptest.World
+	// stores and gateway are set only for the situations that need them.
+	stores  *monStores
+	gateway *rgwtest.Gateway
 	// afterRound, if set, runs after each round of the operator.
 	afterRound func() error
 }
 
 // emptyWorld has the nodes and the operator, but no CephCluster.
-func emptyWorld(t *testing.T, nodes int) *world {
-	w := &world{Memory: rig.InMemory(t, nodes, 1, func(_ *kit.Env, p *operator.Parts) { p.RetainsVolumes = true })}
+func emptyWorld(t *testing.T, nodes int) *world { return worldWith(t, nodes, nil) }
+
+// worldWith is emptyWorld with a change of the operator, which may be nil.
+func worldWith(t *testing.T, nodes int, change func(*world, *operator.Parts)) *world {
+	w := &world{}
+	w.Memory = rig.InMemory(t, nodes, 1, func(_ *kit.Env, p *operator.Parts) {
+		p.RetainsVolumes = true
+		if change != nil {
+			change(w, p)
+		}
+	})
 	w.Operator.Advance(w.Ceph.Now().Sub(w.Operator.Now())) // the plugin compares Ceph's times with its own
 	w.Sim.Preferences = true
 	w.Sim.ReportContainers()
@@ -67,6 +89,9 @@ func (w *world) install(change ...func(*cephv1.CephCluster)) {
 	w.ceph("config set global osd_pool_default_pg_num 16")
 	pool := &cephv1.CephBlockPool{Namespace: w.Namespace, Name: "p"}
 	pool.Spec.Replicated.Size = 3
+	if w.Get().Spec.Mon.StretchCluster != nil {
+		pool.Spec.Replicated.Size = 4
+	}
 	w.must(w.Client.Create(w.T.Context(), pool), w.wait(2*time.Minute), w.healthy())
 	w.Ceph.PutData("p", 100, 1<<20)
 }
@@ -115,8 +140,9 @@ func (w *world) wait(d time.Duration) error {
 		w.Operator.Advance(cephtest.TickLength)
 		evictErr := w.Sim.EvictExpired(ctx)
 		changed, nodesErr := w.Sim.Step(ctx)
+		mounted, appsErr := w.moveApps()
 		acted, err := w.Operator.Round(ctx)
-		if err = errors.Join(err, nodesErr, evictErr); err == nil && w.afterRound != nil {
+		if err = errors.Join(err, nodesErr, evictErr, appsErr); err == nil && w.afterRound != nil {
 			err = w.afterRound()
 		}
 
@@ -126,14 +152,33 @@ func (w *world) wait(d time.Duration) error {
 			return err
 		case rounds == 2000:
 			return fmt.Errorf("the operator is never idle; its last effects: %v", effects[max(0, len(effects)-6):])
-		case changed || acted:
+		case changed || mounted || acted:
 			quiet = 0
 		}
 	}
 	return nil
 }
 
-// healthy returns an error unless every daemon runs, Ceph is in order, and no data was lost.
+// moveApps fails if a volume has two writers, or a healthy machine is blocklisted.
+func (w *world) moveApps() (changed bool, _ error) {
+	if w.apps == nil {
+		return false, nil
+	}
+	return w.apps.Step(w.T.Context())
+}
+
+// until runs rounds up to the first after which something is true, for a fault that must strike in the middle of some work.
+func (w *world) until(what string, isTrue func() bool) {
+	w.T.Helper()
+	for rounds := 0; !isTrue(); rounds++ {
+		if rounds == 500 {
+			w.T.Fatalf("waited in vain until %s", what)
+		}
+		w.Step()
+	}
+}
+
+// healthy returns an error unless every daemon runs, Ceph is in order, the operator reports at most warnings, and no data was lost.
 func (w *world) healthy() error {
 	inCeph, cephErr := cephstatus.New(w.Ceph).Status(w.T.Context())
 	var daemons appsv1.DeploymentList
@@ -142,6 +187,7 @@ func (w *world) healthy() error {
 	}
 
 	stopped := slices.IndexFunc(daemons.Items, func(d appsv1.Deployment) bool { return d.Status.ReadyReplicas == 0 })
+	unfinished := slices.DeleteFunc(w.Get().Status.Problems, func(p cephv1.Problem) bool { return p.Severity == cephv1.Warning })
 	switch osds := inCeph.OSDMap; {
 	case stopped >= 0:
 		return fmt.Errorf("%s does not run", daemons.Items[stopped].Name)
@@ -149,6 +195,8 @@ func (w *world) healthy() error {
 		return fmt.Errorf("the phase is %s", w.Get().Status.Phase)
 	case len(inCeph.QuorumNames) != 3 || osds.NumUp != osds.NumOSDs || osds.NumIn != osds.NumOSDs || !inCeph.PGMap.AllClean():
 		return fmt.Errorf("Ceph is not in order: %s", w.Ceph)
+	case len(unfinished) > 0:
+		return fmt.Errorf("the operator still reports %v", unfinished)
 	case len(w.Ceph.DataLost()) > 0:
 		return fmt.Errorf("PGs %v are lost", w.Ceph.DataLost())
 	}
@@ -189,12 +237,23 @@ type osd struct {
 	disk       *sim.Disk
 }
 
-func (w *world) osd(id int) osd {
+func (w *world) deployment(name string) *appsv1.Deployment {
 	w.T.Helper()
 	var d appsv1.Deployment
-	w.must(w.Client.Get(w.T.Context(), client.ObjectKey{Namespace: w.Namespace, Name: spec.Name(id)}, &d))
+	w.must(w.Client.Get(w.T.Context(), client.ObjectKey{Namespace: w.Namespace, Name: name}, &d))
+	return &d
+}
 
-	record, _ := reports.OnDeployment(&d)
+// rescan has the nodes' disks scanned.
+func (w *world) rescan() {
+	w.T.Helper()
+	w.kubectl("annotate --overwrite cephcluster rook-ceph %s=%d", names.RescanAnnotation, w.Operator.Now().UnixMilli())
+	w.pass(time.Minute)
+}
+
+func (w *world) osd(id int) osd {
+	w.T.Helper()
+	record, _ := reports.OnDeployment(w.deployment(spec.Name(id)))
 	node, disk := w.Sim.DiskOfOSD(record.UUID)
 	return osd{id: id, uuid: record.UUID, node: node, disk: disk}
 }
@@ -235,6 +294,18 @@ func byAnd(do func(), next follow.Hand) follow.Hand {
 		do()
 		return next(a)
 	}
+}
+
+// beginWith lets the user choose, among the causes that status prints, the one with a reason. Afterwards the first one counts again.
+func (w *world) beginWith(reason string, hand follow.Hand, others hands) hands {
+	w.user.Accepts = func(cause why.Finding) bool { return cause.Reason != reason }
+
+	all := hands{reason: func(a follow.Advice) error {
+		w.user.Accepts = nil
+		return hand(a)
+	}}
+	maps.Copy(all, others)
+	return all
 }
 
 // swapping is the Hand that swaps an OSD's disk.

@@ -4,6 +4,7 @@
 package apptest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,6 +56,8 @@ type Machine struct {
 	// NodeIP is in its Node. Its clients use ClientIPs in turn, and the CSI driver uses DriverIP if it fences.
 	NodeIP, DriverIP string
 	ClientIPs        []string
+	// SystemUUID is Name by default. Another one makes it another machine with the same name.
+	SystemUUID string
 	// PodCIDR may be "".
 	PodCIDR string
 	// Reserved keeps other pods away, with a taint.
@@ -367,7 +370,7 @@ func (w *World) syncNode(ctx context.Context, m *Machine, attachments []storagev
 	}
 	switch {
 	case m.fault == None || m.fault == NotReady || m.fault == StorageCutOff:
-		node.Status.NodeInfo = corev1.NodeSystemInfo{SystemUUID: m.Name, MachineID: m.machineID, BootID: fmt.Sprint("boot-", m.boots)}
+		node.Status.NodeInfo = corev1.NodeSystemInfo{SystemUUID: cmp.Or(m.SystemUUID, m.Name), MachineID: m.machineID, BootID: fmt.Sprint("boot-", m.boots)}
 		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: m.NodeIP}}
 		node.Status.VolumesInUse = nil
 		for _, a := range attachments {

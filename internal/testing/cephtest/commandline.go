@@ -33,14 +33,26 @@ func (c *Cluster) RunLine(ctx context.Context, words ...string) (ceph.Reply, err
 	return ceph.Reply{}, fmt.Errorf("the fake Ceph does not implement %q", strings.Join(words, " "))
 }
 
-// assign returns the arguments for the words that follow a command's prefix. A word such as --force sets a boolean.
+// assign returns the arguments for the words that follow a command's prefix. A word such as --force sets a boolean, and one
+// such as --fs names the parameter of the next word.
 func (sp *spec) assign(words []string) (args map[string]any, err error) {
 	args = map[string]any{}
 	open := slices.SortedFunc(maps.Keys(sp.params), func(a, b string) int { return sp.params[a].position - sp.params[b].position })
 
+	named := "" // the parameter whose value comes next
 	for _, word := range words {
 		if flag, isFlag := strings.CutPrefix(word, "--"); isFlag {
-			args[strings.ReplaceAll(flag, "-", "_")] = true
+			flag = strings.ReplaceAll(flag, "-", "_")
+			if sp.params[flag].kind == "str" {
+				named = flag
+			} else {
+				args[flag] = true
+			}
+			continue
+		}
+		if named != "" {
+			args[named] = word
+			named = ""
 			continue
 		}
 		if len(open) == 0 {

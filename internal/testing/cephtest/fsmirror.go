@@ -19,6 +19,8 @@ type mirrorState struct {
 	dirs      []string
 	schedules []fs.Schedule
 	retention map[string]fs.Retention
+	// inactive has the directories whose schedules the mgr has deactivated.
+	inactive []string
 }
 
 func (m *mirrorState) info() obj {
@@ -133,6 +135,16 @@ func (c *Cluster) addFSPeer(m *mirrorState, a args) reply {
 	return reply{}
 }
 
+func activateSchedules(_ *Cluster, m *mirrorState, a args) reply {
+	m.inactive = slices.DeleteFunc(m.inactive, func(dir string) bool { return dir == a.str("path") })
+	return reply{}
+}
+
+// DeactivateSchedules does what the mgr does to a directory that is missing when a snapshot is due.
+func (c *Cluster) DeactivateSchedules(name, dir string) {
+	c.withFilesystem(name, func(f *filesystem) { f.mirror.inactive = append(f.mirror.inactive, dir) })
+}
+
 func fsScheduleCommands() map[string]*spec {
 	command := func(flags int, sig string, run mirrorCommand) *spec {
 		return entry(onMgr|flags, "fs:str? "+sig, moduleCmd(fs.ScheduleModule, run.of))
@@ -142,12 +154,13 @@ func fsScheduleCommands() map[string]*spec {
 			list := []fs.ScheduleStatus{}
 			for _, s := range m.schedules {
 				if s.Path == a.str("path") {
-					list = append(list, fs.ScheduleStatus{Schedule: s, Retention: m.retention[s.Path], Active: true})
+					list = append(list, fs.ScheduleStatus{Schedule: s, Retention: m.retention[s.Path], Active: !slices.Contains(m.inactive, s.Path)})
 				}
 			}
 			return jsonReply(list)
 		}),
-		"fs snap-schedule add": command(rw, "path:str snap_schedule:str start:str?", (*Cluster).addFSSchedule),
+		"fs snap-schedule activate": entry(onMgr|rw, "path:str fs:str?", moduleCmd(fs.ScheduleModule, mirrorCommand(activateSchedules).of)),
+		"fs snap-schedule add":      command(rw, "path:str snap_schedule:str start:str?", (*Cluster).addFSSchedule),
 		"fs snap-schedule remove": command(rw, "path:str repeat:str? start:str?", func(_ *Cluster, m *mirrorState, a args) reply {
 			return removeFirst(&m.schedules, fs.Schedule{FS: a.str("fs"), Path: a.str("path"), Interval: a.str("repeat"), Start: a.str("start")}.Matches)
 		}),

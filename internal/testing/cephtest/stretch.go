@@ -71,10 +71,11 @@ func (c *Cluster) setTiebreaker(a args) reply {
 	return reply{}
 }
 
-// stretchDegraded reports whether all mons and OSDs of a data zone are down.
+// stretchDegraded reports whether all mons and OSDs of a data zone are down. An empty bucket is no data zone.
 func (c *Cluster) stretchDegraded() bool {
 	return c.mon.stretch && slices.ContainsFunc(c.bucketsOf(c.mon.stretchType), func(b *bucket) bool {
-		return !slices.ContainsFunc(c.mon.mons, func(m *monDaemon) bool { return m.running && m.location[b.kind] == b.name }) &&
+		return len(c.below(b)) > 0 &&
+			!slices.ContainsFunc(c.mon.mons, func(m *monDaemon) bool { return m.running && m.location[b.kind] == b.name }) &&
 			!slices.ContainsFunc(c.below(b), func(id int) bool { return c.osd.byID[id] != nil && c.osd.byID[id].up })
 	})
 }

@@ -13,8 +13,11 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
@@ -36,6 +39,11 @@ type User struct {
 	Wait func(time.Duration) error
 	Logf func(format string, args ...any)
 
+	// Connection, if set, replaces Ceph as the connection of the operator's pod.
+	Connection ceph.Commander
+	// Exec, if set, plays the programs that the plugin runs in other pods than the operator's.
+	Exec func(pod *corev1.Pod, command []string, s plugin.Streams) error
+
 	// Hands has, by reason, what the user does instead of running the command of the first step.
 	Hands map[string]Hand
 	// Otherwise, if set, is the Hand for all other reasons.
@@ -54,6 +62,9 @@ type Hand func(Advice) error
 // Advice is a cause that status prints, with its steps.
 type Advice struct {
 	why.Finding
+	// Covers has the reasons of all the operator's problems whose whole remedies are among the steps. status prints a remedy once,
+	// however many problems have it.
+	Covers []string
 	// Run runs a command as the user does.
 	Run func(command string) error
 }
@@ -109,7 +120,7 @@ func (u *User) Follow(ctx context.Context) (followed []Advice, _ error) {
 			return followed, fmt.Errorf("the cluster is not healthy after %d steps, and status says: %s", len(followed), next)
 		}
 
-		u.Logf("follow the advice for %s", next)
+		u.Logf("follow the advice for %s; it covers %v", next, next.Covers)
 		followed = append(followed, *next)
 		if err := u.take(*next); err != nil {
 			return followed, fmt.Errorf("following the advice for %s: %w", next, err)
@@ -148,7 +159,8 @@ func (u *User) awaitNewAdvice(ctx context.Context, followed []Advice) (*Advice, 
 
 		next := Advice{Finding: causes[first], Run: func(command string) error { return u.Run(ctx, command) }}
 		if !slices.ContainsFunc(followed, next.same) {
-			return &next, status.prints(next)
+			next.Covers, err = u.reasonsCoveredBy(ctx, next.Steps)
+			return &next, errors.Join(err, status.prints(next))
 		}
 		stuck = fmt.Errorf("the same advice has returned: %s\n%s", next, status.Text)
 	}

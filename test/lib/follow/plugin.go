@@ -2,6 +2,7 @@ package follow
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,11 +91,16 @@ func (t *terminal) Read(p []byte) (int, error) {
 	return copy(p, asked[1]+"\n"), nil
 }
 
-// exec plays the programs that the plugin runs in the operator's pod.
-func (u *User) exec(ctx context.Context, _ *corev1.Pod, _ string, command []string, s plugin.Streams) error {
+// exec plays the programs that the plugin runs in pods.
+func (u *User) exec(ctx context.Context, pod *corev1.Pod, _ string, command []string, s plugin.Streams) error {
+	if pod.Namespace != operatorNamespace && u.Exec != nil {
+		return u.Exec(pod, command, s)
+	}
+
 	line := strings.Join(command, " ")
 	if line == "castellan plugin connect" {
-		remote.Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return u.Ceph, nil }}.Serve(ctx, s.In, s.Out)
+		connection := cmp.Or[ceph.Commander](u.Connection, u.Ceph)
+		remote.Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return connection, nil }}.Serve(ctx, s.In, s.Out)
 		return nil
 	}
 

@@ -8,6 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -101,6 +105,38 @@ func (s Status) reasonOf(cause why.Finding) string {
 		}
 	}
 	return cause.Reason
+}
+
+// reasonsCoveredBy returns the reasons of the stored problems whose remedies the steps include.
+func (u *User) reasonsCoveredBy(ctx context.Context, steps []cephv1.Step) ([]string, error) {
+	reasons := sets.New[string]()
+	for _, kind := range []string{"CephCluster", "CephBlockPool", "CephFilesystem", "CephObjectStore", "CephObjectZone"} {
+		var list unstructured.UnstructuredList
+		list.SetGroupVersionKind(cephv1.SchemeGroupVersion.WithKind(kind + "List"))
+		if err := u.Client.List(ctx, &list, client.InNamespace(u.Namespace)); err != nil {
+			return nil, err
+		}
+
+		for i := range list.Items {
+			for _, problem := range kube.Problems(&list.Items[i]) {
+				if includes(withoutWording(steps), withoutWording(problem.Remedy)) {
+					reasons.Insert(problem.Reason)
+				}
+			}
+		}
+	}
+	return sets.List(reasons), nil
+}
+
+// withoutWording reduces each step that has a command to that command.
+func withoutWording(steps []cephv1.Step) []cephv1.Step {
+	steps = slices.Clone(steps)
+	for i, step := range steps {
+		if step.Command != "" {
+			steps[i] = cephv1.Step{Command: step.Command}
+		}
+	}
+	return steps
 }
 
 // includes reports whether the steps have all those of a remedy, which is not empty.

@@ -113,6 +113,8 @@ type Parts struct {
 	Net networks.Net
 	// RetainsVolumes adds the controllers for undelete.
 	RetainsVolumes bool
+	// MayNotTaint takes away the permission to patch Nodes.
+	MayNotTaint bool
 }
 
 // Controllers returns the operator's Ceph controllers.
@@ -126,7 +128,7 @@ func (p Parts) Deps(env kit.Env) controller.Deps {
 	dial := func(cfg conn.Config) (ceph.Commander, func()) { return r.Dial("", cfg), func() {} }
 	deps := controller.Deps{Env: env, Access: r, Random: p.Random, Net: p.Net, Peers: dial, Gateways: p.Gateways, RetainsVolumes: p.RetainsVolumes}
 	deps.PVCs.Reader = r.Live
-	deps.TaintsNodes = true
+	deps.TaintsNodes = !p.MayNotTaint
 	return deps
 }
 

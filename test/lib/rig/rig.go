@@ -75,6 +75,7 @@ func (r *Rig) Parts(live client.Reader) operator.Parts {
 	return operator.Parts{
 		Access:   access.Reader{Live: live, Dial: dial},
 		Gateways: r.Sim,
+		Net:      r.Sim,
 		Operator: pods.Operator{Image: "castellan:test", Namespace: r.Namespace, Version: "test"},
 		Settings: func(context.Context) (settings.Settings, error) { return r.Settings, nil },
 	}

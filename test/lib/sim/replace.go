@@ -33,6 +33,8 @@ type Replacements struct {
 	FailMake []Failure
 	// FailClose is the number of upcoming dm-crypt close attempts that fail.
 	FailClose int
+	// FailZap fails every wipe of a purged OSD's volumes.
+	FailZap bool
 	// Made are the devices that OSDs were made on, in order; Closed are the OSDs whose
 	// mappings were closed, Zapped those whose volumes were removed.
 	Made           []string
@@ -138,10 +140,13 @@ func (w *World) replaceJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 			return true, err
 		}
 		w.mu.Lock()
-		w.replacements.Zapped = append(w.replacements.Zapped, req.OSD)
-		node.zap(req)
+		fails := w.replacements.FailZap
+		if !fails {
+			w.replacements.Zapped = append(w.replacements.Zapped, req.OSD)
+			node.zap(req)
+		}
 		w.mu.Unlock()
-		return true, w.endJob(ctx, j, true)
+		return true, w.endJob(ctx, j, !fails)
 	case "rook-ceph-osd-replace":
 		if dead {
 			return true, nil
