@@ -106,7 +106,7 @@ func (f *Finding) unavailable(cause *Finding) *Finding {
 }
 
 // statedElsewhere matches the reports that a component repeats, that have findings of their own, or that only inform.
-var statedElsewhere = ofType(names.ConditionCephxKeysRotated, names.ConditionDeletionIsBlocked, names.ConditionNodeMaintenance)
+var statedElsewhere = ofType(names.ConditionCephxKeysRotated, names.ConditionDeletionIsBlocked, names.ConditionStopped, names.ConditionNodeMaintenance)
 
 // repeatsOther reports whether another finding about a cluster says what one of its reports says.
 func (q *inquiry) repeatsOther(cl *cephv1.CephCluster, r cephv1.Problem) bool {

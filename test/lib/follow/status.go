@@ -74,8 +74,9 @@ func (s Status) causes() (causes []why.Finding) {
 		causes = append(causes, cause)
 	}
 
-	// The maintenance of a node is no cause. It is printed below them.
-	for _, problem := range kube.ProblemsOf(&s.Cluster, names.ConditionNodeMaintenance) {
+	// A stop that waits and the maintenance of a node are no causes. They are printed below them.
+	below := slices.Concat(kube.ProblemsOf(&s.Cluster, names.ConditionStopped), kube.ProblemsOf(&s.Cluster, names.ConditionNodeMaintenance))
+	for _, problem := range below {
 		causes = append(causes, why.Finding{Subject: problem.Subject, State: why.Warning, Reason: problem.Reason, Steps: problem.Remedy})
 	}
 	return causes
