@@ -268,7 +268,8 @@ func (q *inquiry) deniedDaemons(f *Finding, namespace string) []*Finding {
 func stoppedCluster(cl *cephv1.CephCluster) *Finding {
 	f := newFinding("Ceph").is(Problem, "%s", downtime.Paused(cl).Message)
 	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionStopped); c != nil {
-		f.is(Problem, "%s", plugin.ConditionProblems(cl, *c)[0].Statement())
+		reported := plugin.ConditionProblems(cl, *c)[0]
+		f.is(Problem, "%s", reported.Statement()).suggest(reported.Remedy)
 	}
 	if downtime.Requested(cl) {
 		return f.suggest(downtime.StartRemedy(cl))
