@@ -12,7 +12,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/castellan-storage/castellan/internal/access"
@@ -329,7 +332,7 @@ func TestSwapGivesTheNewClassToAPVCWithoutAManifest(t *testing.T) {
 	s := newShop(t, localClass)
 	must(t, s.c.Patch(t.Context(), s.pvc("data"), mergePatch(`{"metadata":{"labels":{"kustomize.toolkit.fluxcd.io/name":null},
 		"annotations":{"volume.kubernetes.io/selected-node":"node1"}}}`)))
-	must(t, s.c.Patch(t.Context(), s.pv(s.old), mergePatch(`{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)))
+	must(t, s.c.Patch(t.Context(), s.pv(s.old), mergePatch(`{"metadata":{"annotations":null},"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)))
 
 	quota := &corev1.ResourceQuota{Namespace: s.data.Namespace, Name: "full"}
 	quota.Spec.Hard = corev1.ResourceList{corev1.ResourceRequestsStorage: resource.MustParse("2Gi")}
@@ -339,7 +342,9 @@ func TestSwapGivesTheNewClassToAPVCWithoutAManifest(t *testing.T) {
 		return errors.Join(err, unless(len(quota.Status.Used) > 0, "the quota is not counted"))
 	})
 
-	s.swap("copy")
+	if notes := fmt.Sprint(s.swap("copy").Notes); !strings.Contains(notes, "kubectl delete pv "+s.old) || strings.Contains(notes, "DESTROY") {
+		t.Errorf("the notes are %s, want no driver to be asked to remove a volume that was written by hand", notes)
+	}
 
 	s.checkHas(s.new, corev1.PersistentVolumeReclaimRetain) // the policy that the name had
 	if pvc := s.pvc("data"); *pvc.Spec.StorageClassName != cephClass || pvc.Annotations["volume.kubernetes.io/selected-node"] != "" {
@@ -388,4 +393,36 @@ func TestSwapChecksAgainBeforeItDeletesThePVC(t *testing.T) {
 	must(t, s.c.Delete(t.Context(), pod))
 	s.swap("copy")
 	s.checkHas(s.new, corev1.PersistentVolumeReclaimDelete)
+}
+
+// One of the PVC's two owners goes while the PVC is absent. Only the other may own the new PVC.
+func TestSwapKeepsOnlyLiveOwners(t *testing.T) {
+	s := newShop(t, cephClass)
+	stays := &corev1.ConfigMap{Namespace: s.data.Namespace, Name: "stays"}
+	goes := &corev1.ConfigMap{Namespace: s.data.Namespace, Name: "goes"}
+	pvc := s.pvc("data")
+	for _, owner := range []*corev1.ConfigMap{stays, goes} {
+		must(t, s.c.Create(t.Context(), owner))
+		must(t, controllerutil.SetOwnerReference(owner, pvc, s.c.Scheme()))
+	}
+	must(t, s.c.Update(t.Context(), pvc))
+
+	killedOnceDataIsGone := beforeEachWrite(s.c, func() error { return unless(s.pvc("data").UID != "", "killed") })
+	if _, err := volume.Swap(t.Context(), newPlugin(killedOnceDataIsGone), s.data, "copy", false); err == nil {
+		t.Fatal("want an unfinished swap")
+	}
+	must(t, s.c.Delete(t.Context(), goes))
+
+	// The garbage collector would soon drop the reference too, so the request is checked.
+	var owners []metav1.OwnerReference
+	recording := interceptor.NewClient(s.c, interceptor.Funcs{
+		Create: func(ctx context.Context, c client.WithWatch, obj client.Object, opts ...client.CreateOption) error {
+			owners = obj.GetOwnerReferences()
+			return c.Create(ctx, obj, opts...)
+		},
+	})
+	_, err := volume.Swap(t.Context(), newPlugin(recording), s.data, "copy", false)
+	if err != nil || len(owners) != 1 || owners[0].UID != stays.UID {
+		t.Errorf("got %v and the owners %v, want only the ConfigMap stays", err, owners)
+	}
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -256,6 +258,9 @@ func (s *swap) deletePVC(ctx context.Context, pvc *corev1.PersistentVolumeClaim)
 		if live == nil || live.UID != pvc.UID {
 			return "", err
 		}
+		if pods, _ := podsUsing(ctx, s.p.Client, key); len(pods) > 0 { // a failed read only shortens the explanation
+			return fmt.Sprintf("you to stop pod %s, which has just started with PersistentVolume %s", kit.Few(pods), pvc.Spec.VolumeName), nil
+		}
 		return fmt.Sprintf("PVC %s to lose the finalizer %s", key, kit.Few(live.Finalizers)), nil
 	})
 }
@@ -266,6 +271,14 @@ func (s *swap) createAgain(ctx context.Context) error {
 	if saved == nil || s.leavesToOwner(saved) {
 		return nil
 	}
+
+	// For an owner that is gone, the garbage collector would delete the PVC, and its new volume with it. An owner that cannot be
+	// read is dropped too, because that loses no data.
+	saved.OwnerReferences = slices.DeleteFunc(saved.OwnerReferences, func(ref metav1.OwnerReference) bool {
+		owner := &metav1.PartialObjectMetadata{APIVersion: ref.APIVersion, Kind: ref.Kind}
+		err := s.p.Client.Get(ctx, client.ObjectKey{Namespace: s.key.Namespace, Name: ref.Name}, owner)
+		return err != nil || owner.UID != ref.UID || owner.DeletionTimestamp != nil
+	})
 
 	// A ResourceQuota counts the deleted PVCs for a moment longer.
 	return s.p.Await(ctx, func(ctx context.Context) (string, error) {
@@ -311,20 +324,28 @@ func (s *swap) describeResult(ctx context.Context) (notes []string) {
 			s.pv.Spec.StorageClassName, names.DocsURL))
 	}
 
-	// A failed read only leaves the general way to remove a volume.
-	name := saved.Spec.VolumeName
-	old, err := kube.Lookup[corev1.PersistentVolume](ctx, s.p.Client, client.ObjectKey{Name: name})
+	old, err := kube.Lookup[corev1.PersistentVolume](ctx, s.p.Client, client.ObjectKey{Name: saved.Spec.VolumeName})
 	if old == nil && err == nil {
 		return notes // the PVC was pending or lost
 	}
-	remove := fmt.Sprintf(`kubectl patch pv %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'`, name)
-	if old != nil && !attach.IsStatic(old) {
-		if storedAs, err := (unclaimed{pv: old}).storedAs(ctx, s.p); err == nil {
-			remove = purgeCommand(storedAs)
-		}
+	notes = append(notes, fmt.Sprintf("The old volume stays. To go back to it: `kubectl castellan -n %s volume swap %s --with pv/%s`",
+		s.key.Namespace, s.key.Name, saved.Spec.VolumeName))
+	if err != nil {
+		return notes
+	}
+	return append(notes, s.describeRemoval(ctx, old))
+}
+
+// describeRemoval says how to remove the old volume.
+func (s *swap) describeRemoval(ctx context.Context, old *corev1.PersistentVolume) string {
+	// No driver removes a volume that was written by hand, and its data may be shared.
+	if old.Annotations[attach.ProvisionedBy] == "" {
+		return fmt.Sprintf("No driver has created the old volume, so `kubectl delete pv %s` leaves its data for you to remove.", old.Name)
 	}
 
-	return append(notes,
-		fmt.Sprintf("The old volume stays. To go back to it: `kubectl castellan -n %s volume swap %s --with pv/%s`", s.key.Namespace, s.key.Name, name),
-		fmt.Sprintf("To DESTROY the old volume's data, once you have checked the new volume: `%s`", remove))
+	command := fmt.Sprintf(`kubectl patch pv %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'`, old.Name)
+	if storedAs, err := (unclaimed{pv: old}).storedAs(ctx, s.p); err == nil { // it fails for another driver's volume
+		command = purgeCommand(storedAs)
+	}
+	return fmt.Sprintf("To DESTROY the former data of PVC %s, once you have checked the new volume: `%s`", s.key, command)
 }

@@ -25,6 +25,9 @@ func (s *swap) check(ctx context.Context) error {
 	if s.pvc == nil {
 		return fmt.Errorf("there is no PVC %s: check -n, or see `volume undelete` for a deleted one", s.key)
 	}
+	if s.pvc.DeletionTimestamp != nil && !isHeld(s.pv, s.key) {
+		return fmt.Errorf("PVC %s is being deleted: see `volume undelete` to keep it", s.key)
+	}
 	if s.old != nil && s.old.DeletionTimestamp != nil {
 		return fmt.Errorf("PersistentVolume %s is being deleted, so it would go with PVC %s: see `kubectl castellan why pv/%[1]s`", s.old.Name, s.key)
 	}

@@ -61,6 +61,10 @@ func TestSwapRefusesBeforeAnyChange(t *testing.T) {
 		"shop/new is already being removed":     func(in *swapInputs) { in.deleteFirst = in.pv },
 		"rival is reserved for PVC":             func(in *swapInputs) { in.more = append(in.more, keptVolume("rival", reservedFor("data-db-0"))) },
 		"if the present one is not empty":       func(in *swapInputs) { in.old.Annotations[names.UndeletedFromAnnotation] = "shop/new" },
+		"PVC shop/data-db-0 is being deleted": func(in *swapInputs) {
+			in.pvc.Finalizers = []string{"kubernetes.io/pvc-protection"}
+			in.deleteFirst = in.pvc
+		},
 		"does not belong to namespace shop": func(in *swapInputs) {
 			in.with = "pv/theirs"
 			in.more = append(in.more, keptVolume("theirs", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.Namespace = "bank" }))
