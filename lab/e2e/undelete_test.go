@@ -192,7 +192,7 @@ func TestUndelete(t *testing.T) {
 		g.run(t, "keep-deleted-limit=2Ti", 0, "")
 		g.protected(t, third, "7d")
 
-		g.run(t, purgeExample, 1, "may mean: kubectl castellan volume purge "+storedAs(second), storedExample, "data -n shop")
+		g.run(t, purgeExample, 1, "may mean: `?kubectl castellan volume purge "+storedAs(second), storedExample, "data -n shop")
 		g.run(t, purgeExample, 0, second.Name, storedExample, storedAs(second))
 		g.removed(t, second)
 	})

@@ -46,7 +46,8 @@ func Undelete(ctx context.Context, p *plugin.Plugin, d Deletion, to string) (non
 	}
 
 	done := plugin.Done("PVC %s is back, with PersistentVolume %s and the reclaim policy %s.", key, pv.Name, policy)
-	if volumes.SavedPVC(pv, key) == nil && to == "" && !d.OwnerCreates {
+	isPlain := volumes.SavedPVC(pv, key) == nil && pv.Status.Phase != corev1.VolumeBound // a finished undelete has dropped the saved PVC
+	if isPlain && !d.intoPending {
 		done.Notes = []string{"If Git or Helm has this PVC, see " + names.DocsURL + "guides/undelete.md#if-git-or-helm-has-the-pvc"}
 	}
 	return done, nil
