@@ -236,6 +236,16 @@ func TestUnreadableHealthIsUnknown(t *testing.T) {
 	}
 }
 
+func TestUnknownKeysAreReportedWithoutAConnection(t *testing.T) {
+	cl, observed := readyCluster(t)
+	observed.Failure = errors.New("reading the Secret: timeout")
+	observed.UnknownKeys = []cephv1.Problem{{Reason: "UnknownKey", Severity: cephv1.Warning, Message: "a key of Deployment rook-ceph-osd-1"}}
+
+	if got := plannedCondition(cl, observed, "UnknownKeys").Message; !strings.Contains(got, "rook-ceph-osd-1") {
+		t.Errorf("UnknownKeys says %q, want it to name the Deployment", got)
+	}
+}
+
 func TestDegradedStaysShort(t *testing.T) {
 	cl, observed := readyCluster(t)
 	observed.PodProblems = failingPods("p1", "p2")

@@ -179,13 +179,14 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	// Every plan has this condition, or kit would reduce it to the keys of the CephCluster itself.
+	unknownKeys := kit.Reporting(names.ConditionUnknownKeys, slices.Concat(kit.UnknownKeys(cl), observed.UnknownKeys)...)
 	if observed.Failure != nil {
 		next := cl.DeepCopy()
 		setCephStatus(cl, observed, &next.Status)
-		return kit.Plan{Status: next, Err: observed.Failure}
+		return kit.Plan{Status: next, Conditions: []kit.Condition{unknownKeys}, Err: observed.Failure}
 	}
 
-	unknownKeys := kit.Reporting(names.ConditionUnknownKeys, slices.Concat(kit.UnknownKeys(cl), observed.UnknownKeys)...)
 	warnings := kit.Plan{Conditions: append(slices.Clip(observed.Retention), unknownKeys)}
 	if cl.DeletionTimestamp != nil {
 		return kit.Join(warnings, planBeforeTeardown(cl, observed))
