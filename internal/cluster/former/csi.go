@@ -10,7 +10,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -165,7 +164,7 @@ func AlphaCRDs(ctx context.Context, live client.Reader) ([]client.Object, error)
 		crd.SetKind("CustomResourceDefinition")
 
 		_, err := kube.Get(ctx, live, kit.Key{Name: plural + "." + csiv1.SchemeGroupVersion.Group}, crd)
-		if err != nil && !meta.IsNoMatchError(err) {
+		if kube.IgnoreUninstalled(err) != nil {
 			return nil, err
 		}
 

@@ -108,10 +108,7 @@ func awaitDeletion(ctx context.Context, p *plugin.Plugin, namespace string) erro
 			remaining = append(remaining, state)
 		}
 
-		if len(remaining) == 0 {
-			return "", nil
-		}
-		return "the operator to delete: " + kit.Few(remaining), nil
+		return recovery.Pending("the operator to delete", remaining), nil
 	})
 }
 

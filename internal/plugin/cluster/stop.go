@@ -14,10 +14,10 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
-	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/recovery"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
@@ -106,8 +106,5 @@ func podsWithVolumes(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluste
 	}
 
 	slices.Sort(users)
-	if len(users) == 0 {
-		return "", nil
-	}
-	return "you to stop the pods that use volumes: " + kit.Few(users), nil
+	return recovery.Pending("you to stop the pods that use volumes", users), nil
 }

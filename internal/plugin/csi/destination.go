@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/csi/destination"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/dr"
 	"github.com/castellan-storage/castellan/internal/storage/blocknames"
@@ -92,7 +92,7 @@ func findDriverConfig(ctx context.Context, p *plugin.Plugin, target plugin.Targe
 func poolName(ctx context.Context, p *plugin.Plugin, profile string, pool int64) (string, error) {
 	// The default profile of a CephCluster has the name of its namespace.
 	var list cephv1.CephBlockPoolList
-	if err := p.Client.List(ctx, &list, client.InNamespace(profile)); err != nil && !meta.IsNoMatchError(err) {
+	if err := p.Client.List(ctx, &list, client.InNamespace(profile)); kube.IgnoreUninstalled(err) != nil {
 		return "", plugin.Explain(err, "listing CephBlockPools in namespace "+profile)
 	}
 

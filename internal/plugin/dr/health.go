@@ -8,12 +8,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/copies"
@@ -229,7 +229,7 @@ func Health(ctx context.Context, p *plugin.Plugin, target plugin.Target) (*Repor
 	}
 
 	var zones cephv1.CephObjectZoneList
-	if err := p.Client.List(ctx, &zones, client.InNamespace(cluster.Namespace)); err != nil && !meta.IsNoMatchError(err) {
+	if err := p.Client.List(ctx, &zones, client.InNamespace(cluster.Namespace)); kube.IgnoreUninstalled(err) != nil {
 		return nil, plugin.Explain(err, "listing CephObjectZones")
 	}
 	for i := range zones.Items {

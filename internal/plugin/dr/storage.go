@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -25,7 +25,7 @@ type Storage struct {
 // ReadStorage lists the objects of a Storage. A kind that is not installed has no objects.
 func ReadStorage(ctx context.Context, p *plugin.Plugin) (s Storage, err error) {
 	for _, list := range []client.ObjectList{&s.Pools, &s.namespaces, &s.filesystems, &s.profiles, &s.mappings, &s.replications} {
-		if err := p.Client.List(ctx, list); err != nil && !meta.IsNoMatchError(err) {
+		if err := p.Client.List(ctx, list); kube.IgnoreUninstalled(err) != nil {
 			return s, plugin.Explain(err, "listing pools and CSI objects in all namespaces")
 		}
 	}

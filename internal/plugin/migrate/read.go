@@ -16,7 +16,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -192,7 +191,7 @@ func (in *Installation) readResources(ctx context.Context, c client.Client) erro
 func listTyped(ctx context.Context, c client.Client, namespace string, kinds ...client.Object) (all []client.Object, _ error) {
 	for _, kind := range kinds {
 		list, err := kube.Objects(ctx, c, c.Scheme(), kind, client.InNamespace(namespace))
-		if err != nil && !meta.IsNoMatchError(err) {
+		if kube.IgnoreUninstalled(err) != nil {
 			return nil, fmt.Errorf("listing %s in namespace %s: %w", kit.KindOf(kind), cmp.Or(namespace, "*"), err)
 		}
 		all = append(all, list...)

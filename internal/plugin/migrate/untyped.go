@@ -13,7 +13,6 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	structuralschema "k8s.io/apiextensions-apiserver/pkg/apiserver/schema"
 	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/pruning"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -66,7 +65,7 @@ func storedKind(crd object) (schema.GroupVersionKind, object) {
 func listKind(ctx context.Context, c client.Reader, kind schema.GroupVersionKind, opts ...client.ListOption) (objects []*unstructured.Unstructured, err error) {
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
-	if err := c.List(ctx, list, opts...); err != nil && !meta.IsNoMatchError(err) {
+	if err := c.List(ctx, list, opts...); kube.IgnoreUninstalled(err) != nil {
 		return nil, fmt.Errorf("listing %s: %w", kind.Kind, err)
 	}
 
@@ -80,7 +79,7 @@ func listKind(ctx context.Context, c client.Reader, kind schema.GroupVersionKind
 func lookupKind(ctx context.Context, c client.Reader, apiVersion, kind string, key kit.Key) (*unstructured.Unstructured, error) {
 	u := &unstructured.Unstructured{Object: object{"apiVersion": apiVersion, "kind": kind}}
 	found, err := kube.Get(ctx, c, key, u)
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return nil, err
 	}
 	if !found {

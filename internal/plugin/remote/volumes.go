@@ -132,10 +132,7 @@ func (s session) Omap(call OmapCall, result *map[string][]byte) error {
 	if *result == nil {
 		*result = map[string][]byte{}
 	}
-	if ceph.NotFound(err) {
-		return nil
-	}
-	return err
+	return ceph.IgnoreNotFound(err)
 }
 
 // Omaps returns a reader of the omaps of the cluster in a namespace. An object that does not exist has no keys.

@@ -113,7 +113,7 @@ func (r *restoration) readOld(ctx context.Context, c client.Reader) (*resource, 
 	live := &resource{}
 	live.SetGroupVersionKind(r.Old.GroupVersionKind())
 	found, err := kube.Get(ctx, c, client.ObjectKeyFromObject(r.Old), live)
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return nil, err
 	}
 	if !found || live.GetUID() != r.Old.GetUID() {

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
@@ -118,7 +118,7 @@ func readKubernetes(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephC
 
 	var drivers csiv1.DriverList
 	err = p.Client.List(ctx, &drivers, client.InNamespace(cluster.Namespace))
-	if err != nil && !meta.IsNoMatchError(err) { // the CSI CRDs may not be installed
+	if kube.IgnoreUninstalled(err) != nil { // the CSI CRDs may not be installed
 		view.Problems = append(view.Problems, "listing CSI drivers: "+err.Error())
 	}
 	view.Drivers = drivers.Items
@@ -131,7 +131,7 @@ func readKubernetes(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephC
 func (v *View) readKeptBuckets(ctx context.Context, p *plugin.Plugin) {
 	// The CRD may not be installed, and a user with access to only the cluster's namespace still gets a clean status.
 	records, err := keptbuckets.List(ctx, p.Client, "")
-	if err != nil && !meta.IsNoMatchError(err) && !apierrors.IsForbidden(err) {
+	if kube.IgnoreUninstalled(err) != nil && !apierrors.IsForbidden(err) {
 		v.Problems = append(v.Problems, "kept buckets: "+err.Error())
 	}
 

@@ -19,6 +19,7 @@ import (
 
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
@@ -155,7 +156,7 @@ func snapshotClassList() *unstructured.UnstructuredList {
 // findSnapshotClass returns the first VolumeSnapshotClass for the volumes of the class, or else a skip.
 func (c *classRun) findSnapshotClass(ctx context.Context) (*unstructured.Unstructured, error) {
 	list := snapshotClassList()
-	if err := c.Client.List(ctx, list); err != nil && !meta.IsNoMatchError(err) {
+	if err := c.Client.List(ctx, list); kube.IgnoreUninstalled(err) != nil {
 		return nil, plugin.Explain(err, "listing VolumeSnapshotClasses")
 	}
 

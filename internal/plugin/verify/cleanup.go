@@ -129,7 +129,7 @@ func (r *run) removeRest(ctx context.Context) (pending string, _ error) {
 	}
 
 	buckets, err := keptbuckets.List(ctx, r.Client, r.namespace.Name)
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return "", err
 	}
 	if len(buckets) > 0 {
@@ -141,7 +141,7 @@ func (r *run) removeRest(ctx context.Context) (pending string, _ error) {
 // deleteCopies deletes this run's copies of the classes of one kind. The copies of other runs have the same label, and
 // another owner.
 func (r *run) deleteCopies(ctx context.Context, list client.ObjectList) error {
-	if err := r.Client.List(ctx, list, client.MatchingLabels{appLabel: app}); err != nil && !meta.IsNoMatchError(err) {
+	if err := r.Client.List(ctx, list, client.MatchingLabels{appLabel: app}); kube.IgnoreUninstalled(err) != nil {
 		return err
 	}
 

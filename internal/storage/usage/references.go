@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -64,7 +63,7 @@ func ReadReferences(ctx context.Context, clusters ...client.Reader) (*References
 
 		var snapshots unstructured.UnstructuredList
 		snapshots.SetGroupVersionKind(schema.GroupVersionKind{Group: names.SnapshotGroup, Version: "v1", Kind: KindSnapshot + "List"})
-		if err := cluster.List(ctx, &snapshots); err != nil && !meta.IsNoMatchError(err) {
+		if err := cluster.List(ctx, &snapshots); kube.IgnoreUninstalled(err) != nil {
 			return nil, fmt.Errorf("listing VolumeSnapshotContents: %w", err)
 		}
 		for i := range snapshots.Items {

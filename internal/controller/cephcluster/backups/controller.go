@@ -20,7 +20,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -176,7 +175,7 @@ func invalidSettings(secret string, err error) kit.Wait {
 // ownStore returns the name of the cluster's object store that the target points to, or "".
 func (c *Controller) ownStore(ctx context.Context, namespace string, destination target) (string, error) {
 	stores, err := kube.List(ctx, c.Cache, &cephv1.CephObjectStoreList{}, client.InNamespace(namespace))
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return "", err
 	}
 	services, err := kube.List(ctx, c.Cache, &corev1.ServiceList{}, client.InNamespace(namespace), client.MatchingLabels{"app": names.RGW.App()})

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -133,7 +132,7 @@ func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster
 
 	want := desiredOptions(cl, cluster.List, secrets)
 	mirrors, err := kube.List(ctx, c.Cache, &cephv1.CephRBDMirrorList{}, client.InNamespace(cl.Namespace))
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return Observed{}, fmt.Errorf("listing CephRBDMirrors: %w", err)
 	}
 	if len(mirrors.Items) > 0 {
