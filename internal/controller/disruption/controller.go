@@ -20,7 +20,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -69,7 +68,7 @@ func Options() kit.Options {
 
 // gate skips a cluster that has not been bootstrapped, without reporting a wait. Otherwise access.WhileRunning decides.
 func gate(obj kit.Object) *kit.Plan {
-	if cl, ok := obj.(*cephv1.CephCluster); ok && !pods.Bootstrapped(cl) {
+	if !pods.Bootstrapped(obj.(*cephv1.CephCluster)) {
 		return &kit.Plan{}
 	}
 	return access.WhileRunning(obj)
@@ -77,23 +76,13 @@ func gate(obj kit.Object) *kit.Plan {
 
 // readyChanged ignores the updates of a Deployment that do not change whether it is rolled out.
 func readyChanged() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, okBefore := e.ObjectOld.(*appsv1.Deployment)
-		after, okAfter := e.ObjectNew.(*appsv1.Deployment)
-		return !okBefore || !okAfter || kube.RolledOut(before) != kube.RolledOut(after)
-	}}
+	return kube.Updated(func(before, after *appsv1.Deployment) bool { return kube.RolledOut(before) != kube.RolledOut(after) })
 }
 
 // cordonChanged matches a node that is cordoned, uncordoned or deleted.
 func cordonChanged() predicate.Predicate {
-	return predicate.Funcs{
-		CreateFunc: func(event.CreateEvent) bool { return false },
-		UpdateFunc: func(e event.UpdateEvent) bool {
-			before, okBefore := e.ObjectOld.(*corev1.Node)
-			after, okAfter := e.ObjectNew.(*corev1.Node)
-			return !okBefore || !okAfter || before.Spec.Unschedulable != after.Spec.Unschedulable
-		},
-	}
+	changed := kube.Updated(func(before, after *corev1.Node) bool { return before.Spec.Unschedulable != after.Spec.Unschedulable })
+	return predicate.And(kube.NotCreated(), changed)
 }
 
 // Observed is the input to Plan.

@@ -195,6 +195,6 @@ func watchDetaches() kit.Watch {
 
 // isRunning reports whether a cluster can have mounted volumes.
 func isRunning(obj kit.Object) bool {
-	cl, ok := obj.(*cephv1.CephCluster)
-	return ok && access.WhileRunning(cl) == nil && !access.NeverRan(cl)
+	cl := obj.(*cephv1.CephCluster)
+	return access.WhileRunning(cl) == nil && !access.NeverRan(cl)
 }

@@ -172,8 +172,7 @@ func withoutCondition(condition string) kit.Plan {
 // CephCluster without an accepted version, such as a second one in the namespace, which would undo the first's work.
 func whileRunning(condition string) func(kit.Object) *kit.Plan {
 	return func(obj kit.Object) *kit.Plan {
-		cl, ok := obj.(*cephv1.CephCluster)
-		if !ok || !pods.Bootstrapped(cl) || access.WhileRunning(obj) != nil {
+		if !pods.Bootstrapped(obj.(*cephv1.CephCluster)) || access.WhileRunning(obj) != nil {
 			return new(withoutCondition(condition))
 		}
 		return nil

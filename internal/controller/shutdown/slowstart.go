@@ -23,8 +23,7 @@ const slowStart = time.Minute
 
 // inRollout reports whether an unfinished rollout has stopped the daemon of a Deployment.
 func inRollout(obj client.Object) bool {
-	d, ok := obj.(*appsv1.Deployment)
-	return ok && rollout.Stopped(d)
+	return rollout.Stopped(obj.(*appsv1.Deployment))
 }
 
 // findSlowStarts returns the OSDs that a rollout has restarted and that are slow to start, keyed like "osd.3". restarting means

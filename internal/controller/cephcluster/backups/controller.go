@@ -90,8 +90,7 @@ func whileSkipped(obj kit.Object) kit.Plan {
 
 // gate skips the reconcile, and removes the condition, unless the cluster is running and has spec.backup.
 func gate(obj kit.Object) *kit.Plan {
-	cl, ok := obj.(*cephv1.CephCluster)
-	if !ok || cl.Spec.Backup == nil || access.WhileRunning(obj) != nil {
+	if obj.(*cephv1.CephCluster).Spec.Backup == nil || access.WhileRunning(obj) != nil {
 		return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionBackupCurrent}}}
 	}
 	return nil

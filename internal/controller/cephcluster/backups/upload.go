@@ -40,10 +40,7 @@ func (u upload) String() string { return "writing a backup to bucket " + u.Targe
 
 // Do implements kit.Doer.
 func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	pending, ok := action.(upload)
-	if !ok {
-		return fmt.Errorf("unknown action %T", action)
-	}
+	pending := action.(upload)
 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

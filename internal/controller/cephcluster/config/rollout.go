@@ -3,12 +3,12 @@ package config
 import (
 	"time"
 
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -50,9 +50,5 @@ func restartingOSDs(cl *cephv1.CephCluster) bool {
 
 // restartingChanged matches a CephCluster whose OSDs begin or stop being restarted.
 func restartingChanged() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
-		after, okAfter := e.ObjectNew.(*cephv1.CephCluster)
-		return okBefore && okAfter && restartingOSDs(before) != restartingOSDs(after)
-	}}
+	return kube.Updated(func(before, after *cephv1.CephCluster) bool { return restartingOSDs(before) != restartingOSDs(after) })
 }

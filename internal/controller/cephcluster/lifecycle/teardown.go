@@ -218,16 +218,13 @@ func (c *Controller) findLeftovers(ctx context.Context, cl *cephv1.CephCluster) 
 		if _, err := kube.List(ctx, c.Live, list, client.InNamespace(cl.Namespace)); err != nil {
 			return nil, fmt.Errorf("finding leftover objects: %w", err)
 		}
-		err := meta.EachListItem(list, func(item runtime.Object) error {
-			if obj, ok := item.(client.Object); ok && isOrphan(obj) {
+		_ = meta.EachListItem(list, func(item runtime.Object) error { // it fails only for what is no list
+			if obj := item.(client.Object); isOrphan(obj) {
 				obj.SetResourceVersion("") // a change before its deletion must not cause a conflict
 				leftovers = append(leftovers, obj)
 			}
 			return nil
 		})
-		if err != nil {
-			return nil, err
-		}
 	}
 
 	return leftovers, nil
@@ -268,11 +265,11 @@ func (c *Controller) readWorkloads(ctx context.Context, cl *cephv1.CephCluster) 
 		if _, err := kube.List(ctx, c.Live, list, client.InNamespace(cl.Namespace), kube.WithEndedPods{}); err != nil {
 			return nil, nil, fmt.Errorf("finding the cluster's workloads: %w", err)
 		}
-		err := meta.EachListItem(list, func(item runtime.Object) error {
-			obj, ok := item.(client.Object)
+		_ = meta.EachListItem(list, func(item runtime.Object) error { // it fails only for what is no list
+			obj := item.(client.Object)
 
 			// Cleanup Jobs are left out. Otherwise, destroy would stop them as soon as it has created them.
-			if !ok || obj.GetLabels()["app"] == cleanup.App {
+			if obj.GetLabels()["app"] == cleanup.App {
 				return nil
 			}
 
@@ -289,9 +286,6 @@ func (c *Controller) readWorkloads(ctx context.Context, cl *cephv1.CephCluster) 
 			}
 			return nil
 		})
-		if err != nil {
-			return nil, nil, err
-		}
 	}
 
 	return workloads, daemons, nil
