@@ -1,6 +1,10 @@
 package pods
 
 import (
+	"cmp"
+
+	"k8s.io/utils/ptr"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -15,8 +19,8 @@ func ImageIsDefault(cl *cephv1.CephCluster) bool {
 // DesiredImage returns the Ceph image that the cluster should run: spec.cephVersion.image, unless
 // that is only a default and the cluster already runs another.
 func DesiredImage(cl *cephv1.CephCluster) string {
-	if v := cl.Status.CephVersion; v != nil && v.Image != "" && ImageIsDefault(cl) {
-		return v.Image
+	if ImageIsDefault(cl) {
+		return cmp.Or(Accepted(cl).Image, cl.Spec.CephVersion.Image)
 	}
 	return cl.Spec.CephVersion.Image
 }
@@ -53,4 +57,9 @@ func ServedVersion(cl *cephv1.CephCluster, accepted string) release.Version {
 		}
 	}
 	return oldest
+}
+
+// Accepted returns the image and the version that the cluster has accepted. Both are empty before the first one.
+func Accepted(cl *cephv1.CephCluster) cephv1.ClusterVersion {
+	return ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{})
 }

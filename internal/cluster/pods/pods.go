@@ -94,7 +94,7 @@ func compressed(c *cephv1.CompressionSpec) bool { return c != nil && c.Enabled }
 // Bootstrapped reports whether the operator has accepted a Ceph version for the cluster, and written it to status.version.
 // Other controllers wait for this, so a second CephCluster in a namespace, which never gets that far, is harmless.
 func Bootstrapped(cl *cephv1.CephCluster) bool {
-	return cl.Status.CephVersion != nil && cl.Status.CephVersion.Version != ""
+	return Accepted(cl).Version != ""
 }
 
 // NotBootstrapped returns the wait for cluster bootstrap. The accepted version and the Secrets

@@ -257,7 +257,7 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 		f.block(cl, "spec.storage.migration.confirmation: Castellan does not continue a migration of Rook; remove it first")
 	}
 
-	if v, err := release.ParseLabel(ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Version); err == nil {
+	if v, err := release.ParseLabel(pods.Accepted(cl).Version); err == nil {
 		if verdict := release.Supported(v, cl.Spec.CephVersion.AllowUnsupported); !verdict.OK() {
 			f.block(cl, "spec.cephVersion.image: %s", cmp.Or(former.CephRefusal(cl.Status.CephVersion.Version), verdict.Refusal))
 		} else if old := release.Outdated(v); old != "" {

@@ -8,11 +8,11 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/util/version"
-	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
@@ -72,7 +72,7 @@ func (in *Installation) checkAdoptable(f *findings) {
 	for _, namespace := range slices.Sorted(maps.Keys(in.unadoptable)) {
 		why := in.unadoptable[namespace]
 		oldCeph := slices.ContainsFunc(in.objectsOf[*cephv1.CephCluster](namespace), func(cl *cephv1.CephCluster) bool {
-			return former.CephRefusal(ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Version) != ""
+			return former.CephRefusal(pods.Accepted(cl).Version) != ""
 		})
 		reported := oldCeph || in.rookRelease().Refusal() != ""
 		if why != "" && !reported {

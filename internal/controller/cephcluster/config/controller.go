@@ -268,10 +268,10 @@ func (c *Controller) readOSDState(ctx context.Context, cl *cephv1.CephCluster, c
 		observed.Bootstrapping.AllClean = status.PGMap.NumPGs > 0 && status.PGMap.AllClean()
 	}
 
-	if cl.Status.CephVersion == nil || len(observed.OSDMap.OSDs) == 0 {
+	if len(observed.OSDMap.OSDs) == 0 {
 		return nil
 	}
-	accepted, err := release.ParseLabel(cl.Status.CephVersion.Version)
+	accepted, err := release.ParseLabel(pods.Accepted(cl).Version)
 	if err != nil || accepted.Codename() == observed.OSDMap.RequireOSDRelease {
 		return nil
 	}

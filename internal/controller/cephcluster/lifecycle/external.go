@@ -253,8 +253,7 @@ func followMons(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 func planImage(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	next := cl.DeepCopy()
 	provider := observed.Provider.Version
-	current := cl.Status.CephVersion
-	hasAcceptedImage := current != nil && current.Image != ""
+	hasAcceptedImage := pods.Accepted(cl).Image != ""
 	if !hasAcceptedImage || !runsDaemons(observed.Stored) {
 		next.Status.CephVersion = &cephv1.ClusterVersion{Version: provider.Label()}
 	}

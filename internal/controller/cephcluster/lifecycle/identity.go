@@ -71,8 +71,8 @@ func (c *Controller) findEarlierCluster(ctx context.Context, cl *cephv1.CephClus
 		observed.Traces.Mons = append(observed.Traces.Mons, "PersistentVolumeClaim "+pvc.Name)
 	}
 
-	if cephStatus := cl.Status.CephStatus; cephStatus != nil && cephStatus.FSID != "" {
-		observed.Traces.Ran = "this CephCluster has run with fsid " + cephStatus.FSID
+	if !access.NeverRan(cl) {
+		observed.Traces.Ran = "this CephCluster has run with fsid " + cl.Status.CephStatus.FSID
 		return nil
 	}
 
@@ -144,8 +144,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, version release.Ver
 
 	// Mon endpoints that exist before this CephCluster has ever run were left by a previous one.
 	firstSeen := !observed.Stored.Protected || !pods.Bootstrapped(cl)
-	neverRan := cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == ""
-	if firstSeen && neverRan && observed.Stored.HasEndpoints {
+	if firstSeen && access.NeverRan(cl) && observed.Stored.HasEndpoints {
 		plan.Events = append(plan.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster",
 			id.FSID)})
 	}
@@ -204,7 +203,7 @@ func annotateIdentity(sources []kit.Object, annotations map[string]string) []kit
 // or "". Restoring the wrong cluster's Secret is an easy mistake.
 func identityMismatch(cl *cephv1.CephCluster, fsid string) string {
 	cephStatus := cl.Status.CephStatus
-	if cephStatus == nil || cephStatus.FSID == "" || fsid == "" || cephStatus.FSID == fsid {
+	if access.NeverRan(cl) || fsid == "" || cephStatus.FSID == fsid {
 		return ""
 	}
 	return fmt.Sprintf("Secret %s belongs to cluster %s, but this CephCluster has run with fsid %s", identity.Secret, fsid, cephStatus.FSID)

@@ -266,7 +266,7 @@ func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster
 
 	// The status may have been lost, so any one sign of data is enough. If Ran is wrongly false, the deletion removes the
 	// identity of a cluster that has data.
-	deletion.Ran = cl.Status.CephStatus != nil && cl.Status.CephStatus.FSID != ""
+	deletion.Ran = !access.NeverRan(cl)
 	for _, obj := range deletion.Retained {
 		switch obj := obj.(type) {
 		case *corev1.Secret:

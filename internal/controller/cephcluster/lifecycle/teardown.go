@@ -118,9 +118,7 @@ func (c *Controller) observeDeletion(ctx context.Context, cl *cephv1.CephCluster
 	observed.Cluster = pods.Cluster(cl, c.Operator, settings, cmp.Or(fsid, observed.Deletion.StoredFSID), "")
 
 	// The cleanup Jobs use the image that the operator has accepted. The spec may name one that was refused.
-	if v := cl.Status.CephVersion; v != nil && v.Image != "" {
-		observed.Cluster.CephImage = v.Image
-	}
+	observed.Cluster.CephImage = cmp.Or(pods.Accepted(cl).Image, observed.Cluster.CephImage)
 
 	return observed, nil
 }

@@ -33,10 +33,7 @@ import (
 // Three versions are involved: accepted is the one in status.version, detected is the desired image's, and from is
 // the one that an upgrade would start from.
 func planVersion(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) (release.Version, bool) {
-	accepted := release.Version{}
-	if v := cl.Status.CephVersion; v != nil {
-		accepted, _ = release.ParseLabel(v.Version)
-	}
+	accepted, _ := release.ParseLabel(pods.Accepted(cl).Version) // zero if there is none
 
 	// The desired image is the accepted one, so the version Job has done its work.
 	if !imageChanged(cl) && !accepted.IsZero() {
