@@ -8,6 +8,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -158,7 +159,7 @@ func (s Observed) releasePods(cl *cephv1.CephCluster, suspect *suspect) []kit.Ac
 	for i := range s.Pods {
 		pod := &s.Pods[i]
 		pinned := pod.Spec.NodeName == suspect.Name && pod.Spec.NodeSelector[corev1.LabelHostname] == s.hostnameOf(suspect.Name)
-		forcedAlready := pod.DeletionGracePeriodSeconds != nil && *pod.DeletionGracePeriodSeconds == 0
+		forcedAlready := ptr.Equal(pod.DeletionGracePeriodSeconds, new(int64(0)))
 		if pinned && pod.DeletionTimestamp != nil && !forcedAlready {
 			stuck := &corev1.Pod{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}
 			steps = append(steps, kit.Delete{Object: stuck, GraceSeconds: new(int64(0)), IgnoreSkipLabel: true})

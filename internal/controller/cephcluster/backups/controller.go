@@ -204,7 +204,7 @@ func (c *Controller) isInsideCluster(ctx context.Context, destination target) (b
 
 	// The operator may read Services only in its own namespaces. Elsewhere, the namespace tells minio.storage from nas.lan.
 	namespaces, err := kube.List(ctx, c.Live, &corev1.NamespaceList{}, client.MatchingLabels{corev1.LabelMetadataName: key.Namespace})
-	return err == nil && len(namespaces.Items) > 0, err
+	return len(namespaces.Items) > 0, err
 }
 
 // fingerprint hashes the settings, the specs, the mons, the OSDs' UUIDs, the operator's Secrets and the progress of a key rotation.

@@ -225,9 +225,6 @@ func (c *Controller) readNodeOptions(
 	if err != nil {
 		return nil, nil, fmt.Errorf("looking for settings of nodes: %w", err)
 	}
-	if len(list.Items) == 0 {
-		return nil, nil, nil
-	}
 
 	clusterWide := Override{Name: podspec.ConfigOverride}
 	if common != nil {
@@ -332,7 +329,7 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		plan.Next = min(plan.Next, recheck)
 	}
 
-	if observed.Release != "" && observed.Release != observed.OSDMap.RequireOSDRelease {
+	if observed.Release != "" {
 		plan.Do = append(plan.Do, cephosd.RequireRelease(observed.Release))
 	}
 

@@ -24,9 +24,8 @@ func planMutes(want map[string]cephv1.HealthWarningMuteSpec, have []cephstatus.M
 	for _, code := range slices.Sorted(maps.Keys(want)) {
 		mute, isMuted := muted[code]
 		// Ceph drops a mute that is not sticky once the warning clears or gets worse, so such a mute is set again.
-		isSticky := isMuted && mute.Sticky
 		switch policy := want[code].Policy; {
-		case policy == cephv1.HealthWarningMute && !isSticky:
+		case policy == cephv1.HealthWarningMute && !mute.Sticky:
 			out = append(out, cephstatus.MuteCode(code))
 		case policy == cephv1.HealthWarningUnmute && isMuted:
 			out = append(out, cephstatus.UnmuteCode(code))

@@ -220,10 +220,7 @@ func (observed *Observed) readObjects(ctx context.Context, cache client.Reader) 
 // readUnadopted finds the daemon Deployments that still lack this operator's label, and so are not in the cache. A rotation
 // would revoke the admin and mon keys without restarting those daemons, and would report their own keys as rotated.
 func (observed *Observed) readUnadopted(ctx context.Context, live client.Reader) error {
-	selector, err := labels.Parse("rook_cluster,ceph_daemon_id,!" + names.OwnedLabel)
-	if err != nil {
-		return err
-	}
+	selector, _ := labels.Parse("rook_cluster,ceph_daemon_id,!" + names.OwnedLabel) // the constant is valid
 
 	if !observed.rotationDue() {
 		return nil
@@ -266,10 +263,7 @@ func (observed *Observed) readPods(ctx context.Context, live client.Reader) erro
 	if !waitingGroups.HasAny(crashCollectors, exporters) {
 		query += ",app!=" + nodespec.CrashApp + ",app!=" + nodespec.ExporterApp
 	}
-	selector, err := labels.Parse(query)
-	if err != nil {
-		return err
-	}
+	selector, _ := labels.Parse(query) // it consists of constants
 
 	pods, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(observed.cluster.Pods.Namespace), client.MatchingLabelsSelector{Selector: selector})
 	if err != nil {

@@ -157,10 +157,7 @@ func (c *Controller) observeDestruction(ctx context.Context, cl *cephv1.CephClus
 	deletion.Sets = facts.Sets
 
 	deletion.Found, err = cleanup.Find(facts)
-	if err != nil {
-		return nil, err
-	}
-	return &deletion, nil
+	return &deletion, err
 }
 
 // destroys reports whether the user has confirmed data destruction. External clusters are never
@@ -374,9 +371,7 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 
 	// The data is kept. Cleanup Jobs exist only if the confirmation was withdrawn, and they must not go on wiping.
 	plan := finishDeletion(cl, observed)
-	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
-		plan.Delete = append(plan.Delete, jobs.Ref(deletion.Jobs[name]))
-	}
+	plan.Delete = append(plan.Delete, deletion.jobRefs()...)
 	return plan
 }
 
@@ -606,9 +601,7 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 		wait.Severity = cephv1.Blocked
 	}
 	plan := delayDeletion(wait)
-	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
-		plan.Delete = append(plan.Delete, jobs.Ref(deletion.Jobs[name]))
-	}
+	plan.Delete = append(plan.Delete, deletion.jobRefs()...)
 
 	// Without mons and OSDs, a gateway cannot shut down and uses up its grace period of two minutes.
 	gatewaysFirst := !wait.NeedsPerson() && slices.ContainsFunc(running, func(p remainingPod) bool { return p.gateway })
@@ -753,4 +746,12 @@ func reportCleanup(busy, failing []string, hosts int) kit.Plan {
 		Remedy: advice.Do("to skip a permanently lost host, list it in the annotation " +
 			names.SkipCleanupAnnotation + " of this object, which leaves its data in place"),
 	})
+}
+
+// jobRefs returns a reference to each cleanup Job, for its deletion.
+func (d *Deletion) jobRefs() (refs []kit.Object) {
+	for _, name := range slices.Sorted(maps.Keys(d.Jobs)) {
+		refs = append(refs, jobs.Ref(d.Jobs[name]))
+	}
+	return refs
 }

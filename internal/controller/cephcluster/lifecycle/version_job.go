@@ -112,10 +112,7 @@ func (c *Controller) rookVersionJobs(ctx context.Context, cl *cephv1.CephCluster
 		return nil, nil
 	}
 
-	foreign, err := labels.Parse("!" + names.OwnedLabel)
-	if err != nil {
-		return nil, err
-	}
+	foreign, _ := labels.Parse("!" + names.OwnedLabel) // the constant is valid
 	list, err := kube.List(ctx, c.Live, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabelsSelector{Selector: foreign})
 	if err != nil {
 		return nil, fmt.Errorf("looking for Rook's version Jobs: %w", err)
