@@ -122,12 +122,15 @@ func mountsConfigMap(pod corev1.PodSpec, name string) bool {
 
 // containerOf returns the pod's container with a name, or the zero value. An empty Name therefore means "no such container".
 func containerOf(pod corev1.PodSpec, name string) corev1.Container {
-	for _, c := range pod.Containers {
-		if c.Name == name {
-			return c
-		}
+	return first(pod.Containers, func(c corev1.Container) bool { return c.Name == name })
+}
+
+// first returns the first element that matches, or the zero value.
+func first[T any](list []T, match func(T) bool) (none T) {
+	if i := slices.IndexFunc(list, match); i >= 0 {
+		return list[i]
 	}
-	return corev1.Container{}
+	return none
 }
 
 // flagOf returns the last value of a flag that is written as --name=value, or "".

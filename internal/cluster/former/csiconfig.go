@@ -79,10 +79,7 @@ func FollowMons(text string, profileIDs []string, connections []csiv1.CephConnec
 		}
 
 		record["monitors"] = monitors[namespace]
-		raw, err := json.Marshal(record)
-		if err != nil {
-			return "", fmt.Errorf("encoding the record of cluster %q: %w", id, err)
-		}
+		raw, _ := json.Marshal(record) // it was decoded from JSON
 		file.SetRaw(raw)
 	}
 	return file.String(), nil

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -122,17 +123,11 @@ func (ps Plugins) Images() map[string]string {
 }
 
 func (p Plugin) nodePod() corev1.PodTemplateSpec {
-	if p.Node == nil {
-		return corev1.PodTemplateSpec{}
-	}
-	return p.Node.Spec.Template
+	return ptr.Deref(p.Node, appsv1.DaemonSet{}).Spec.Template
 }
 
 func (p Plugin) controllerPod() corev1.PodTemplateSpec {
-	if p.Controller == nil {
-		return corev1.PodTemplateSpec{}
-	}
-	return p.Controller.Spec.Template
+	return ptr.Deref(p.Controller, appsv1.Deployment{}).Spec.Template
 }
 
 // WritesLogFiles reports whether the plugin also writes log files on its nodes. The Driver that replaces it will not:
@@ -365,22 +360,12 @@ func stillNeeded(arg, image string, built corev1.Container) bool {
 
 // mountAt returns the container's mount at dir, or the zero value.
 func mountAt(c corev1.Container, dir string) corev1.VolumeMount {
-	for _, m := range c.VolumeMounts {
-		if path.Clean(m.MountPath) == path.Clean(dir) {
-			return m
-		}
-	}
-	return corev1.VolumeMount{}
+	return first(c.VolumeMounts, func(m corev1.VolumeMount) bool { return path.Clean(m.MountPath) == path.Clean(dir) })
 }
 
 // volumeOf returns the pod's volume with a name, or the zero value.
 func volumeOf(pod corev1.PodSpec, name string) corev1.Volume {
-	for _, v := range pod.Volumes {
-		if v.Name == name {
-			return v
-		}
-	}
-	return corev1.Volume{}
+	return first(pod.Volumes, func(v corev1.Volume) bool { return v.Name == name })
 }
 
 func hostPathOf(v corev1.Volume) string {

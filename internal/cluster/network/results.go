@@ -45,9 +45,6 @@ func ResultsOf(cm *corev1.ConfigMap) (r Results) {
 
 // Data encodes the results for the ConfigMap.
 func (r Results) Data() map[string]string {
-	text, err := json.Marshal(r)
-	if err != nil {
-		panic("encoding network check results: " + err.Error()) // plain values always encode
-	}
+	text, _ := json.Marshal(r) // plain values always encode
 	return map[string]string{resultsKey: string(text)}
 }

@@ -73,7 +73,7 @@ func Cluster(cl *cephv1.CephCluster, op Operator, operatorSettings settings.Sett
 	cluster.Network.SelectPodIP = cl.Status.Network != nil && cl.Status.Network.SelectPodIP
 	if connections := net.Connections; connections != nil {
 		cluster.Connections = &podspec.Connections{
-			Msgr2: connections.RequireMsgr2, Encryption: encrypted(connections.Encryption), Compression: compressed(connections.Compression),
+			Msgr2: connections.RequireMsgr2, Encryption: net.IsEncrypted(), Compression: net.IsCompressed(),
 		}
 	}
 
@@ -87,9 +87,6 @@ func Cluster(cl *cephv1.CephCluster, op Operator, operatorSettings settings.Sett
 	}
 	return cluster
 }
-
-func encrypted(e *cephv1.EncryptionSpec) bool   { return e != nil && e.Enabled }
-func compressed(c *cephv1.CompressionSpec) bool { return c != nil && c.Enabled }
 
 // Bootstrapped reports whether the operator has accepted a Ceph version for the cluster, and written it to status.version.
 // Other controllers wait for this, so a second CephCluster in a namespace, which never gets that far, is harmless.
@@ -165,10 +162,7 @@ func KeepNodeImage(want, live *corev1.PodSpec, nodeImage string) {
 
 // Stamp puts the template's hash on the Deployment.
 func Stamp(d *appsv1.Deployment, nodeImage string) *appsv1.Deployment {
-	if d.Annotations == nil {
-		d.Annotations = map[string]string{}
-	}
-	d.Annotations[names.TemplateHashAnnotation] = Hash(d.Spec.Template, nodeImage)
+	metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.TemplateHashAnnotation, Hash(d.Spec.Template, nodeImage))
 	return d
 }
 
