@@ -7,6 +7,7 @@ package validate
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -38,12 +39,7 @@ func (p Problem) String() string {
 
 // Keys returns the sorted keys of m, so that problems are reported deterministically.
 func Keys[V any](m map[string]V) []string {
-	out := make([]string, 0, len(m))
-	for k := range m {
-		out = append(out, k)
-	}
-	slices.Sort(out)
-	return out
+	return slices.Sorted(maps.Keys(m))
 }
 
 // UnknownKey returns a Problem for an unrecognized key. The hint names the closest known key, or
@@ -109,16 +105,6 @@ func Float(value string, lo, hi float64) (f float64, problem string) {
 // IsCrushName reports whether Ceph accepts s as the name of a CRUSH bucket, type or device class. Such a name
 // consists of letters, digits, '_', '.' and '-', and does not start with '-'. '~' is allowed too, for a shadow root
 // such as default~ssd.
-func IsCrushName(s string) bool {
-	if s == "" || s[0] == '-' {
-		return false
-	}
-	for _, r := range s {
-		isLetter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
-		isDigit := r >= '0' && r <= '9'
-		if !isLetter && !isDigit && !strings.ContainsRune("_.-~", r) {
-			return false
-		}
-	}
-	return true
-}
+func IsCrushName(s string) bool { return crushName.MatchString(s) }
+
+var crushName = regexp.MustCompile(`^[\w.~][\w.~-]*$`)

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,7 +58,7 @@ func parameterFor(key string) (parameter, bool) {
 		return parameter{kind: integer, lo: 1, hi: 10}, true
 	case "min_size":
 		return parameter{kind: integer, lo: 1, hi: 255}, true
-	case "crush_rule":
+	case "crush_rule", "dedup_tier":
 		return parameter{kind: name}, true
 	case "pg_autoscale_mode":
 		return parameter{kind: word, words: []string{"on", "off", "warn"}}, true
@@ -65,7 +66,8 @@ func parameterFor(key string) (parameter, bool) {
 		return parameter{kind: float, lo: 0, hi: 1000}, true
 	case "target_size_ratio":
 		return parameter{kind: float, lo: 0, hi: math.MaxFloat32}, true
-	case "target_size_bytes", "target_max_bytes":
+	case "target_size_bytes", "target_max_bytes", "dedup_cdc_chunk_size",
+		"compression_min_blob_size", "compression_max_blob_size", "csum_min_block", "csum_max_block":
 		return parameter{kind: bytes}, true
 	case "target_max_objects", "hit_set_count", "hit_set_period", "hit_set_search_last_n",
 		"cache_min_flush_age", "cache_min_evict_age", "min_read_recency_for_promote", "min_write_recency_for_promote":
@@ -79,30 +81,22 @@ func parameterFor(key string) (parameter, bool) {
 		return parameter{kind: word, words: []string{"none", "snappy", "zlib", "zstd", "lz4"}}, true
 	case "compression_required_ratio", "cache_target_dirty_ratio", "cache_target_dirty_high_ratio", "cache_target_full_ratio", "hit_set_fpp":
 		return parameter{kind: float, lo: 0, hi: 1}, true
-	case "compression_min_blob_size", "compression_max_blob_size", "csum_min_block", "csum_max_block":
-		return parameter{kind: bytes}, true
 	case "csum_type":
 		return parameter{kind: word, words: []string{"none", "crc32c", "crc32c_16", "crc32c_8", "xxhash32", "xxhash64"}}, true
 	case "hit_set_type":
 		return parameter{kind: word, words: []string{"bloom", "explicit_hash", "explicit_object", "none"}}, true
-	case "hit_set_grade_decay_rate", "read_ratio":
+	case "hit_set_grade_decay_rate", "read_ratio", "scrub_priority":
 		return parameter{kind: integer, lo: 0, hi: 100}, true
 	case "scrub_min_interval", "scrub_max_interval", "deep_scrub_interval":
 		return parameter{kind: interval}, true
-	case "scrub_priority":
-		return parameter{kind: integer, lo: 0, hi: 100}, true
 	case "recovery_priority":
 		return parameter{kind: integer, lo: -10, hi: 10}, true
 	case "recovery_op_priority":
 		return parameter{kind: integer, lo: 0, hi: 63}, true
 	case "fingerprint_algorithm":
 		return parameter{kind: word, words: []string{"none", "sha1", "sha256", "sha512"}}, true
-	case "dedup_tier":
-		return parameter{kind: name}, true
 	case "dedup_chunk_algorithm":
 		return parameter{kind: word, words: []string{"none", "fastcdc", "fixed"}}, true
-	case "dedup_cdc_chunk_size":
-		return parameter{kind: bytes}, true
 	}
 	return parameter{}, false
 }
@@ -127,7 +121,7 @@ func Check(parameters map[string]string) []validate.Problem {
 		param, known := parameterFor(key)
 		if !known {
 			// An unknown key may still be passed to Ceph, unless it is malformed or looks like an option.
-			if key == "" || strings.ContainsFunc(key, invalidInKey) || key[0] == '-' {
+			if !validKey.MatchString(key) {
 				problems = append(problems, validate.Problem{Key: key, Problem: "is not a valid parameter name",
 					Hint: "use a name that `ceph osd pool set` accepts, for example compression_mode"})
 				continue
@@ -221,13 +215,7 @@ func (p parameter) check(value string) (problem, hint string) {
 	return "", ""
 }
 
-func invalidInKey(r rune) bool {
-	switch {
-	case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9', r == '_', r == '-', r == '.':
-		return false
-	}
-	return true
-}
+var validKey = regexp.MustCompile(`^[\w.][\w.-]*$`)
 
 // controlCharacterProblem returns a problem if value has a control character, and otherwise "".
 func controlCharacterProblem(value string) string {

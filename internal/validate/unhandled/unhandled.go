@@ -60,21 +60,19 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 			out = append(out, Field{Path: path, Instead: instead})
 		}
 	}
-	addBlocking := func(unhandled bool, path, instead string) {
-		if unhandled {
-			out = append(out, Field{Path: path, Instead: instead, Bootstrapping: true})
-		}
-	}
 
 	mon := &spec.Mon
-	addBlocking(mon.FloatingMon != nil, "spec.mon.floatingMon",
-		"a floating mon needs DRBD and is not supported; run the third mon on another machine and list it in spec.mon.externalMonIDs")
+	if mon.FloatingMon != nil {
+		out = append(out, Field{
+			Path: "spec.mon.floatingMon", Bootstrapping: true,
+			Instead: "a floating mon needs DRBD and is not supported; run the third mon on another machine and list it in spec.mon.externalMonIDs",
+		})
+	}
 
 	// An even number of mons is reported only if they are the whole quorum of an ordinary cluster.
 	plainQuorum := len(mon.ExternalMonIDs) == 0 && mon.FloatingMon == nil && !spec.IsStretchCluster()
-	if n := mon.EffectiveCount(); n%2 == 0 && plainQuorum {
-		add(true, "spec.mon.count", fmt.Sprintf("all %d mons run, but they survive no more failures than %d do; use %d", n, n-1, n+1))
-	}
+	n := mon.EffectiveCount()
+	add(n%2 == 0 && plainQuorum, "spec.mon.count", fmt.Sprintf("all %d mons run, but they survive no more failures than %d do; use %d", n, n-1, n+1))
 
 	_, isDuration := spec.HealthCheck.DaemonHealth.Monitor.EffectiveTimeout(0)
 	add(!isDuration, "spec.healthCheck.daemonHealth.mon.timeout",
