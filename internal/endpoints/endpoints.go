@@ -7,10 +7,12 @@
 package endpoints
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -109,21 +111,20 @@ func ID(i int) string {
 
 // Index is the inverse of ID. It returns an error for an invalid ID.
 func Index(id string) (int, error) {
-	if id == "" || len(id) > 6 {
+	if !validID.MatchString(id) {
 		return 0, fmt.Errorf("mon id %q is invalid: expected a to z, then aa, ab and so on", id)
 	}
 
 	// An ID is a number in base 26 without a zero digit: a is 1, z is 26, and aa is 27.
 	n := 0
 	for _, c := range id {
-		if c < 'a' || c > 'z' {
-			return 0, fmt.Errorf("mon id %q is invalid: expected a to z, then aa, ab and so on", id)
-		}
 		n = n*26 + int(c-'a') + 1
 	}
 
 	return n - 1, nil
 }
+
+var validID = regexp.MustCompile(`^[a-z]{1,6}$`)
 
 // Allocate reserves id for a new mon. Store the result before creating anything for the mon, so
 // that no two mons get the same ID.
@@ -225,10 +226,7 @@ func (l List) IDs() []string {
 
 // byAge orders IDs by allocation.
 func byAge(a, b string) int {
-	if len(a) != len(b) {
-		return len(a) - len(b)
-	}
-	return strings.Compare(a, b)
+	return cmp.Or(len(a)-len(b), strings.Compare(a, b))
 }
 
 // clone returns a copy of l whose Mons, Joined and Former can be changed without affecting l.
@@ -279,10 +277,7 @@ func (l List) Data(csi string) (map[string]string, error) {
 		}
 	}
 
-	mapping, err := json.Marshal(map[string]any{"node": nodes})
-	if err != nil {
-		return nil, fmt.Errorf("encoding the placements of the mons: %w", err)
-	}
+	mapping, _ := json.Marshal(map[string]any{"node": nodes}) // plain values always encode
 
 	data := map[string]string{
 		"data": l.Pairs(), "maxMonId": strconv.Itoa(l.MaxID), "mapping": string(mapping),
@@ -297,10 +292,7 @@ func (l List) Data(csi string) (map[string]string, error) {
 		data[PlacingKey] = l.Placing
 	}
 	if len(l.Former) > 0 {
-		former, err := json.Marshal(l.Former)
-		if err != nil {
-			return nil, fmt.Errorf("encoding the placements of former mons: %w", err)
-		}
+		former, _ := json.Marshal(l.Former)
 		data[FormerKey] = string(former)
 	}
 	if l.FailedMove != "" {
