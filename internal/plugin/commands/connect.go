@@ -40,10 +40,9 @@ func Connect(config clientcmd.ClientConfig, userAgent string) (*plugin.Plugin, s
 	}
 
 	scheme := runtime.NewScheme()
-	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, cephv1.AddToScheme, csiv1.AddToScheme, bucketv1alpha1.AddToScheme} {
-		if err := add(scheme); err != nil {
-			return nil, "", fmt.Errorf("registering kinds: %w", err)
-		}
+	kinds := runtime.NewSchemeBuilder(clientgoscheme.AddToScheme, cephv1.AddToScheme, csiv1.AddToScheme, bucketv1alpha1.AddToScheme)
+	if err := kinds.AddToScheme(scheme); err != nil {
+		return nil, "", fmt.Errorf("registering kinds: %w", err)
 	}
 
 	clientConfig := rest.CopyConfig(cfg)

@@ -466,7 +466,7 @@ func keysBehind(cl *cephv1.CephCluster) (names []string) {
 	spec := cl.Spec.Security.CephX
 	status := ptr.Deref(cl.Status.Cephx, cephv1.ClusterCephxStatus{})
 	check := func(name string, want cephv1.CephxConfig, have *cephv1.CephxStatus) {
-		if want.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy && have != nil && have.KeyGeneration < want.KeyGeneration {
+		if have != nil && want.RotationWanted(*have) {
 			names = append(names, name)
 		}
 	}

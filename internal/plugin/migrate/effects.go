@@ -60,7 +60,7 @@ func (in *Installation) rookWritesDrivers() bool {
 // chartObjects returns the objects by which the installed charts are recognized.
 func (in *Installation) chartObjects() []client.Object {
 	all := append([]client.Object{in.operators[0].Object}, in.resources...)
-	return slices.DeleteFunc(all, func(obj client.Object) bool { return chartOfKind[kit.KindOf(obj)] == "" || in.chartOf(obj) == "" })
+	return slices.DeleteFunc(all, func(obj client.Object) bool { return in.chartOf(obj) == "" })
 }
 
 // checkCharts names the charts whose values were not given, and the values that a chart needs if it cannot see the cluster.

@@ -17,6 +17,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -169,7 +170,7 @@ func (in *Installation) addCSIOperators(found []former.Operator, managed []strin
 // readResources fills in.resources. It needs the operator's settings, so readNamespace must have read its namespace.
 func (in *Installation) readResources(ctx context.Context, c client.Client) error {
 	scope := ""
-	if only := in.parsedSettings().CurrentNamespaceOnly; only != nil && *only {
+	if ptr.Deref(in.parsedSettings().CurrentNamespaceOnly, false) {
 		scope = in.namespace
 	}
 
@@ -253,10 +254,7 @@ func (in *Installation) objectNamed[T client.Object](namespace, name string) (no
 
 // configMapData returns the data of a ConfigMap, or nil.
 func (in *Installation) configMapData(namespace, name string) map[string]string {
-	if cm := in.objectNamed[*corev1.ConfigMap](namespace, name); cm != nil {
-		return cm.Data
-	}
-	return nil
+	return ptr.Deref(in.objectNamed[*corev1.ConfigMap](namespace, name), corev1.ConfigMap{}).Data
 }
 
 // settings returns the operator's settings from its ConfigMap and its environment, with those that its Rook release implies.

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/utils/ptr"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
@@ -68,10 +70,7 @@ func listOf(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (Listi
 		return Listing{}, plugin.Explain(err, "reading the OSDs")
 	}
 
-	fsid := ""
-	if c.Status.CephStatus != nil {
-		fsid = c.Status.CephStatus.FSID
-	}
+	fsid := ptr.Deref(c.Status.CephStatus, cephv1.CephStatus{}).FSID
 
 	rows, problems := new(inventory.Parser).Join(objects, fsid)
 	live, cephErr := osdsInCeph(ctx, p, c.Namespace) // the error becomes one of the listing's Problems

@@ -8,6 +8,7 @@ package remote
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -194,10 +195,7 @@ func Connect(ctx context.Context, relay func(in io.Reader, out io.Writer) error)
 	in, requests := io.Pipe()
 	replies, out := io.Pipe()
 	go func() {
-		err := relay(in, out)
-		if err == nil {
-			err = errors.New("the operator closed the connection")
-		}
+		err := cmp.Or(relay(in, out), errors.New("the operator closed the connection"))
 		in.CloseWithError(err)
 		out.CloseWithError(err)
 	}()
@@ -273,8 +271,5 @@ func localErrno(linux int) syscall.Errno {
 	known := map[int]syscall.Errno{
 		1: syscall.EPERM, 11: syscall.EAGAIN, 13: syscall.EACCES, 16: syscall.EBUSY, 17: syscall.EEXIST, 22: syscall.EINVAL, 39: syscall.ENOTEMPTY,
 	}
-	if errno, ok := known[linux]; ok {
-		return errno
-	}
-	return syscall.Errno(linux)
+	return cmp.Or(known[linux], syscall.Errno(linux))
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -33,21 +32,13 @@ func (v *View) ReadPromises(ctx context.Context, p *plugin.Plugin) {
 // writePools lists the pools, and those that have promised more than they can hold. Most pools of a cluster share their failure
 // domains, so the pools with the same outlook go together, and only the first of them says it.
 func (v View) writePools(page display.Page) {
-	var outlooks []string
-	rows := map[string][][]string{}
-	for _, p := range v.Pools {
-		outlook := p.Recovery.String()
-		cell := "the same"
-		if !slices.Contains(outlooks, outlook) {
-			outlooks = append(outlooks, outlook)
-			cell = outlook
-		}
-		rows[outlook] = append(rows[outlook], []string{p.Name, kit.Bytes(float64(p.Stored)), kit.Bytes(float64(p.Free)), cell})
-	}
-
 	var table [][]string
-	for _, outlook := range outlooks {
-		table = append(table, rows[outlook]...)
+	for _, alike := range plugin.Group(v.Pools, func(i int) string { return v.Pools[i].Recovery.String() }) {
+		outlook := alike[0].Recovery.String()
+		for _, p := range alike {
+			table = append(table, []string{p.Name, kit.Bytes(float64(p.Stored)), kit.Bytes(float64(p.Free)), outlook})
+			outlook = "the same"
+		}
 	}
 	writeTable(page, "Pools", table, "NAME", "STORED", "USABLE", "LARGEST FAILURE DOMAIN")
 

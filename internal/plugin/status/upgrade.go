@@ -34,10 +34,7 @@ func daemonMetadata(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster
 		}
 	}
 
-	selector, err := labels.Parse("app in (" + strings.Join(apps, ",") + ")")
-	if err != nil {
-		return nil, err
-	}
+	selector, _ := labels.Parse("app in (" + strings.Join(apps, ",") + ")") // the apps are constants
 
 	list := &metav1.PartialObjectMetadataList{}
 	list.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind("DeploymentList"))

@@ -415,13 +415,10 @@ func (r *Repair) stream(ctx context.Context, pod *corev1.Pod, verb string, req w
 	kind := strings.TrimPrefix(pod.Labels["app"], "rook-ceph-")
 	id := pod.Labels["ceph_daemon_id"]
 
-	head, err := json.Marshal(req)
-	if err != nil {
-		return fmt.Errorf("%s.%s: %w", kind, id, err)
-	}
+	head, _ := json.Marshal(req) // plain values always encode
 
 	stdin := io.MultiReader(bytes.NewReader(head), in)
-	err = r.Run(ctx, pod, stdin, out, toolsDir+"/castellan-node", "mon-store", verb, "/var/lib/ceph/"+kind+"/ceph-"+id)
+	err := r.Run(ctx, pod, stdin, out, toolsDir+"/castellan-node", "mon-store", verb, "/var/lib/ceph/"+kind+"/ceph-"+id)
 	if err != nil {
 		return fmt.Errorf("%s.%s: %w", kind, id, err)
 	}
