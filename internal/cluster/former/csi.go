@@ -10,7 +10,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -123,12 +122,15 @@ func mountsConfigMap(pod corev1.PodSpec, name string) bool {
 
 // containerOf returns the pod's container with a name, or the zero value. An empty Name therefore means "no such container".
 func containerOf(pod corev1.PodSpec, name string) corev1.Container {
-	for _, c := range pod.Containers {
-		if c.Name == name {
-			return c
-		}
+	return first(pod.Containers, func(c corev1.Container) bool { return c.Name == name })
+}
+
+// first returns the first element that matches, or the zero value.
+func first[T any](list []T, match func(T) bool) (none T) {
+	if i := slices.IndexFunc(list, match); i >= 0 {
+		return list[i]
 	}
-	return corev1.Container{}
+	return none
 }
 
 // flagOf returns the last value of a flag that is written as --name=value, or "".
@@ -165,7 +167,7 @@ func AlphaCRDs(ctx context.Context, live client.Reader) ([]client.Object, error)
 		crd.SetKind("CustomResourceDefinition")
 
 		_, err := kube.Get(ctx, live, kit.Key{Name: plural + "." + csiv1.SchemeGroupVersion.Group}, crd)
-		if err != nil && !meta.IsNoMatchError(err) {
+		if kube.IgnoreUninstalled(err) != nil {
 			return nil, err
 		}
 

@@ -257,7 +257,7 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 		f.block(cl, "spec.storage.migration.confirmation: Castellan does not continue a migration of Rook; remove it first")
 	}
 
-	if v, err := release.ParseLabel(ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Version); err == nil {
+	if v, err := release.ParseLabel(pods.Accepted(cl).Version); err == nil {
 		if verdict := release.Supported(v, cl.Spec.CephVersion.AllowUnsupported); !verdict.OK() {
 			f.block(cl, "spec.cephVersion.image: %s", cmp.Or(former.CephRefusal(cl.Status.CephVersion.Version), verdict.Refusal))
 		} else if old := release.Outdated(v); old != "" {
@@ -466,7 +466,7 @@ func keysBehind(cl *cephv1.CephCluster) (names []string) {
 	spec := cl.Spec.Security.CephX
 	status := ptr.Deref(cl.Status.Cephx, cephv1.ClusterCephxStatus{})
 	check := func(name string, want cephv1.CephxConfig, have *cephv1.CephxStatus) {
-		if want.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy && have != nil && have.KeyGeneration < want.KeyGeneration {
+		if have != nil && want.RotationWanted(*have) {
 			names = append(names, name)
 		}
 	}

@@ -20,7 +20,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -91,8 +90,7 @@ func whileSkipped(obj kit.Object) kit.Plan {
 
 // gate skips the reconcile, and removes the condition, unless the cluster is running and has spec.backup.
 func gate(obj kit.Object) *kit.Plan {
-	cl, ok := obj.(*cephv1.CephCluster)
-	if !ok || cl.Spec.Backup == nil || access.WhileRunning(obj) != nil {
+	if obj.(*cephv1.CephCluster).Spec.Backup == nil || access.WhileRunning(obj) != nil {
 		return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionBackupCurrent}}}
 	}
 	return nil
@@ -176,7 +174,7 @@ func invalidSettings(secret string, err error) kit.Wait {
 // ownStore returns the name of the cluster's object store that the target points to, or "".
 func (c *Controller) ownStore(ctx context.Context, namespace string, destination target) (string, error) {
 	stores, err := kube.List(ctx, c.Cache, &cephv1.CephObjectStoreList{}, client.InNamespace(namespace))
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return "", err
 	}
 	services, err := kube.List(ctx, c.Cache, &corev1.ServiceList{}, client.InNamespace(namespace), client.MatchingLabels{"app": names.RGW.App()})
@@ -206,7 +204,7 @@ func (c *Controller) isInsideCluster(ctx context.Context, destination target) (b
 
 	// The operator may read Services only in its own namespaces. Elsewhere, the namespace tells minio.storage from nas.lan.
 	namespaces, err := kube.List(ctx, c.Live, &corev1.NamespaceList{}, client.MatchingLabels{corev1.LabelMetadataName: key.Namespace})
-	return err == nil && len(namespaces.Items) > 0, err
+	return len(namespaces.Items) > 0, err
 }
 
 // fingerprint hashes the settings, the specs, the mons, the OSDs' UUIDs, the operator's Secrets and the progress of a key rotation.

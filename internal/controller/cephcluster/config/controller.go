@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -133,7 +132,7 @@ func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster
 
 	want := desiredOptions(cl, cluster.List, secrets)
 	mirrors, err := kube.List(ctx, c.Cache, &cephv1.CephRBDMirrorList{}, client.InNamespace(cl.Namespace))
-	if err != nil && !meta.IsNoMatchError(err) {
+	if kube.IgnoreUninstalled(err) != nil {
 		return Observed{}, fmt.Errorf("listing CephRBDMirrors: %w", err)
 	}
 	if len(mirrors.Items) > 0 {
@@ -226,9 +225,6 @@ func (c *Controller) readNodeOptions(
 	if err != nil {
 		return nil, nil, fmt.Errorf("looking for settings of nodes: %w", err)
 	}
-	if len(list.Items) == 0 {
-		return nil, nil, nil
-	}
 
 	clusterWide := Override{Name: podspec.ConfigOverride}
 	if common != nil {
@@ -269,10 +265,10 @@ func (c *Controller) readOSDState(ctx context.Context, cl *cephv1.CephCluster, c
 		observed.Bootstrapping.AllClean = status.PGMap.NumPGs > 0 && status.PGMap.AllClean()
 	}
 
-	if cl.Status.CephVersion == nil || len(observed.OSDMap.OSDs) == 0 {
+	if len(observed.OSDMap.OSDs) == 0 {
 		return nil
 	}
-	accepted, err := release.ParseLabel(cl.Status.CephVersion.Version)
+	accepted, err := release.ParseLabel(pods.Accepted(cl).Version)
 	if err != nil || accepted.Codename() == observed.OSDMap.RequireOSDRelease {
 		return nil
 	}
@@ -333,7 +329,7 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		plan.Next = min(plan.Next, recheck)
 	}
 
-	if observed.Release != "" && observed.Release != observed.OSDMap.RequireOSDRelease {
+	if observed.Release != "" {
 		plan.Do = append(plan.Do, cephosd.RequireRelease(observed.Release))
 	}
 

@@ -118,9 +118,7 @@ func (c *Controller) observeDeletion(ctx context.Context, cl *cephv1.CephCluster
 	observed.Cluster = pods.Cluster(cl, c.Operator, settings, cmp.Or(fsid, observed.Deletion.StoredFSID), "")
 
 	// The cleanup Jobs use the image that the operator has accepted. The spec may name one that was refused.
-	if v := cl.Status.CephVersion; v != nil && v.Image != "" {
-		observed.Cluster.CephImage = v.Image
-	}
+	observed.Cluster.CephImage = cmp.Or(pods.Accepted(cl).Image, observed.Cluster.CephImage)
 
 	return observed, nil
 }
@@ -159,10 +157,7 @@ func (c *Controller) observeDestruction(ctx context.Context, cl *cephv1.CephClus
 	deletion.Sets = facts.Sets
 
 	deletion.Found, err = cleanup.Find(facts)
-	if err != nil {
-		return nil, err
-	}
-	return &deletion, nil
+	return &deletion, err
 }
 
 // destroys reports whether the user has confirmed data destruction. External clusters are never
@@ -218,16 +213,13 @@ func (c *Controller) findLeftovers(ctx context.Context, cl *cephv1.CephCluster) 
 		if _, err := kube.List(ctx, c.Live, list, client.InNamespace(cl.Namespace)); err != nil {
 			return nil, fmt.Errorf("finding leftover objects: %w", err)
 		}
-		err := meta.EachListItem(list, func(item runtime.Object) error {
-			if obj, ok := item.(client.Object); ok && isOrphan(obj) {
+		_ = meta.EachListItem(list, func(item runtime.Object) error { // it fails only for what is no list
+			if obj := item.(client.Object); isOrphan(obj) {
 				obj.SetResourceVersion("") // a change before its deletion must not cause a conflict
 				leftovers = append(leftovers, obj)
 			}
 			return nil
 		})
-		if err != nil {
-			return nil, err
-		}
 	}
 
 	return leftovers, nil
@@ -268,11 +260,11 @@ func (c *Controller) readWorkloads(ctx context.Context, cl *cephv1.CephCluster) 
 		if _, err := kube.List(ctx, c.Live, list, client.InNamespace(cl.Namespace), kube.WithEndedPods{}); err != nil {
 			return nil, nil, fmt.Errorf("finding the cluster's workloads: %w", err)
 		}
-		err := meta.EachListItem(list, func(item runtime.Object) error {
-			obj, ok := item.(client.Object)
+		_ = meta.EachListItem(list, func(item runtime.Object) error { // it fails only for what is no list
+			obj := item.(client.Object)
 
 			// Cleanup Jobs are left out. Otherwise, destroy would stop them as soon as it has created them.
-			if !ok || obj.GetLabels()["app"] == cleanup.App {
+			if obj.GetLabels()["app"] == cleanup.App {
 				return nil
 			}
 
@@ -289,9 +281,6 @@ func (c *Controller) readWorkloads(ctx context.Context, cl *cephv1.CephCluster) 
 			}
 			return nil
 		})
-		if err != nil {
-			return nil, nil, err
-		}
 	}
 
 	return workloads, daemons, nil
@@ -382,9 +371,7 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 
 	// The data is kept. Cleanup Jobs exist only if the confirmation was withdrawn, and they must not go on wiping.
 	plan := finishDeletion(cl, observed)
-	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
-		plan.Delete = append(plan.Delete, jobs.Ref(deletion.Jobs[name]))
-	}
+	plan.Delete = append(plan.Delete, deletion.jobRefs()...)
 	return plan
 }
 
@@ -614,9 +601,7 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 		wait.Severity = cephv1.Blocked
 	}
 	plan := delayDeletion(wait)
-	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
-		plan.Delete = append(plan.Delete, jobs.Ref(deletion.Jobs[name]))
-	}
+	plan.Delete = append(plan.Delete, deletion.jobRefs()...)
 
 	// Without mons and OSDs, a gateway cannot shut down and uses up its grace period of two minutes.
 	gatewaysFirst := !wait.NeedsPerson() && slices.ContainsFunc(running, func(p remainingPod) bool { return p.gateway })
@@ -761,4 +746,12 @@ func reportCleanup(busy, failing []string, hosts int) kit.Plan {
 		Remedy: advice.Do("to skip a permanently lost host, list it in the annotation " +
 			names.SkipCleanupAnnotation + " of this object, which leaves its data in place"),
 	})
+}
+
+// jobRefs returns a reference to each cleanup Job, for its deletion.
+func (d *Deletion) jobRefs() (refs []kit.Object) {
+	for _, name := range slices.Sorted(maps.Keys(d.Jobs)) {
+		refs = append(refs, jobs.Ref(d.Jobs[name]))
+	}
+	return refs
 }
