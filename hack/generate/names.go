@@ -58,7 +58,7 @@ func namesFiles(root string) (map[string][]byte, error) {
 		return nil, err
 	}
 
-	var set, read, internal []declaration
+	var set, read []declaration
 	for _, key := range keys {
 		_, public := key.markers["public"]
 		switch {
@@ -68,8 +68,6 @@ func namesFiles(root string) (map[string][]byte, error) {
 		case public:
 			key.section = "Keys that you read or remove"
 			read = append(read, key)
-		default:
-			internal = append(internal, key)
 		}
 	}
 
@@ -78,7 +76,6 @@ func namesFiles(root string) (map[string][]byte, error) {
 	for page, generated := range map[string]string{
 		"reference/conditions.md":  sections(conditions, "Condition | On | Problem if | Meaning", conditionRow),
 		"reference/annotations.md": sections(slices.Concat(set, read), keyHeader, keyRow),
-		"development/keys.md":      sections(internal, keyHeader, keyRow),
 		"reference/metrics.md":     metricsTable(),
 	} {
 		path := filepath.Join(root, "docs", page)
