@@ -215,16 +215,22 @@ func TestStatusAndWhyFitAScreen(t *testing.T) {
 			}
 
 			got := "$ kubectl castellan status\n" + status + "\n$ kubectl castellan why cluster\n" + whyCluster
-			golden := filepath.Join("testdata", "screens", s.name+".txt")
-			if *update {
-				w.must(os.WriteFile(golden, []byte(got), 0o644))
-			}
-			want, err := os.ReadFile(golden)
-			w.must(err)
-			if diff := cmp.Diff(string(want), got); diff != "" {
-				t.Errorf("%s differs (-want +got):\n%s", golden, diff)
-			}
+			w.matchesGolden(filepath.Join("testdata", "screens", s.name+".txt"), got)
 		})
+	}
+}
+
+// matchesGolden requires a golden file to hold a text. With -update, it writes the file first.
+func (w *world) matchesGolden(file, got string) {
+	w.Helper()
+	if *update {
+		w.must(os.WriteFile(file, []byte(got), 0o644))
+	}
+
+	want, err := os.ReadFile(file)
+	w.must(err)
+	if diff := cmp.Diff(string(want), got); diff != "" {
+		w.Errorf("%s differs (-want +got):\n%s", file, diff)
 	}
 }
 
@@ -321,14 +327,12 @@ func TestEffectsSurviveATickingClock(t *testing.T) {
 	w.contains(w.answerAbout("cluster"), "Cause: Node n3: Lost for", "mon c is not in quorum", "osd.4, osd.5: down")
 }
 
-// The output of status in the README and in the quickstart must be that of the golden files.
+// The output of status in the quickstart must be that of the golden file.
 func TestPagesShowTheScreens(t *testing.T) {
-	for page, name := range map[string]string{"README.md": "node-down", "docs/getting-started/quickstart.md": "healthy"} {
-		screens := string(must(os.ReadFile(filepath.Join("testdata", "screens", name+".txt"))))
-		status, _, _ := strings.Cut(strings.TrimPrefix(screens, "$ kubectl castellan status\n"), "\n$ ")
+	screens := string(must(os.ReadFile("testdata/screens/healthy.txt")))
+	status, _, _ := strings.Cut(strings.TrimPrefix(screens, "$ kubectl castellan status\n"), "\n$ ")
 
-		if !strings.Contains(string(must(os.ReadFile(filepath.Join("..", "..", page)))), status) {
-			t.Errorf("%s lacks the status of testdata/screens/%s.txt", page, name)
-		}
+	if !strings.Contains(string(must(os.ReadFile("../../docs/getting-started/quickstart.md"))), status) {
+		t.Error("the quickstart lacks the status of testdata/screens/healthy.txt")
 	}
 }

@@ -25,10 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/guide"
 )
 
-var update = flag.Bool("update", false, "write testdata/screens, and the generated section of docs/development/diagnoses.md")
-
-// diagnoses is the page that shows the answer to each fault.
-const diagnoses guide.Page = "development/diagnoses.md"
+var update = flag.Bool("update", false, "write testdata/screens and testdata/diagnoses.md")
 
 // soundObjects are an application and all that its volume needs, without any fault. See testdata/volume-faults.txt.
 var soundObjects = map[string]string{
@@ -147,7 +144,7 @@ func (s *scene) play(ask func()) {
 // circularRemedy matches advice that only leads back to what why has quoted.
 var circularRemedy = regexp.MustCompile(`describe |read its events|what the message|kubectl castellan (-n \S+ )?why `)
 
-// TestVolumeFaults asks about each fault of testdata/volume-faults.txt. A page lists the answers, so a change to one shows there.
+// TestVolumeFaults asks about each fault of testdata/volume-faults.txt. The golden file testdata/diagnoses.md has the answers.
 func TestVolumeFaults(t *testing.T) {
 	w := newWorld(t)
 	w.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}
@@ -191,7 +188,7 @@ func TestVolumeFaults(t *testing.T) {
 		s.play(func() { page.WriteString(w.askAbout(title, lines[len(lines)-1])) })
 	}
 
-	diagnoses.Generated(t, "states", page.String(), *update)
+	w.matchesGolden("testdata/diagnoses.md", page.String())
 }
 
 // A restore keeps new PVCs pending on purpose: it withholds the drivers' Secrets, or their connection to the cluster. why must name
