@@ -17,7 +17,8 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// TestVolumeAdviceWorks is like TestAdviceWorks, for faults on the side of Kubernetes. They come from docs/development/diagnoses.md.
+// TestVolumeAdviceWorks is like TestAdviceWorks, for faults on the side of Kubernetes. They come from test/operator/testdata/volume-faults.txt.
+// They concern growing, sharing, Secrets, snapshots, deletions by mistake, and a driver or OSD that starts wrongly.
 func TestVolumeAdviceWorks(t *testing.T) {
 	c := start(t, "e2evoladv", 3)
 	c.ceph.Patch = `{"spec":{"network":{"provider":"host"}}}`

@@ -132,6 +132,8 @@ s3() { curl -sS --max-time 60 --aws-sigv4 aws:amz:default:s3 -u "$id:$secret" "$
 }
 
 // TestObjectTenants uses users, accounts and claims as applications do. Its steps depend on each other.
+// It covers isolation, a shared bucket, key rotation with a killed gateway, deletion, and a CephCOSIDriver with stand-ins for its images.
+// The steady state must make no writes, and claims must bind beside a hung gateway.
 func TestObjectTenants(t *testing.T) {
 	rclone, err := os.ReadFile("/usr/bin/rclone")
 	if err != nil {

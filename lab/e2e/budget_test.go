@@ -45,6 +45,8 @@ type budgetLab struct {
 
 // TestDisruptionBudget overlaps the operations that stop daemons, under checksummed writes. No PG may
 // become inactive, other than by peering, no object unfound, and no two nodes may lack an OSD at once.
+// It drains during a rollout, during a recovery and beside OSDs that must not stop. It also runs two replacements in a pool of size 2, an
+// unattended upgrade of all nodes, and a foreground deletion. It needs a lab of its own.
 func TestDisruptionBudget(t *testing.T) {
 	b := &budgetLab{replacements: &replacements{cluster: start(t, "e2ebudget", 3, "node1", "node2", "node3")}}
 	b.ceph.ShortSoak = false

@@ -25,6 +25,8 @@ const dayTwoTimeout = 3 * time.Minute
 type dayTwo struct{ repairs }
 
 // TestDayTwo corrects a spec, follows the habits of Rook's users, and changes the nodes' addresses.
+// It runs on the host network, with a refused data directory, a corrected mon count, a new disk after an operator restart, and deleted
+// Deployments.
 func TestDayTwo(t *testing.T) {
 	d := dayTwo{repairs{diagnosis{start(t, "e2edaytwo", 3)}}}
 	if !d.preexisting {

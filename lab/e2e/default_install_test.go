@@ -18,6 +18,8 @@ import (
 
 // TestDefaultInstall installs the three charts with no other values than the image, a list of disks, monitoring and the
 // lab's resources. Each node has a second blank disk.
+// That disk must stay blank, the pools must have their PGs, an alert must fire, and block, file and S3 data must survive a drain of each
+// node.
 func TestDefaultInstall(t *testing.T) {
 	c := startWith(t, "defaultinstall", testlab.Options{Nodes: 3, Disks: 2})
 	c.ceph.OSDs = 3

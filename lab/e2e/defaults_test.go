@@ -30,6 +30,8 @@ import (
 
 // TestDefaults follows the Talos page on nodes that resemble Talos. Of the charts' defaults it removes
 // only the CPU and memory requests, and of the lab's settings it keeps only the one that repairs Debian's Ceph.
+// Ceph runs as user 167, without Python's bytecode. Four more pools must fit without TOO_MANY_PGS, and block, file and S3 data must survive
+// a drain. Any OOM kill on the machine fails the test. It needs a lab of its own.
 func TestDefaults(t *testing.T) {
 	c := startWith(t, "defaults", testlab.Options{Nodes: 3, Disks: 1, Hardened: true})
 	c.ceph.OSDs = 3

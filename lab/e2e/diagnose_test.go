@@ -83,6 +83,7 @@ func cephManifest(kind, name, spec string) string {
 
 // TestDiagnose runs the plugin's read-only commands, and follows docs/operations/troubleshooting.md
 // through three failures.
+// These are a missing pool, stopped OSDs and no quorum. A large rbd export runs with and without a cut connection.
 func TestDiagnose(t *testing.T) {
 	d := diagnosis{start(t, "e2ediagnose", 3)}
 	d.up(t)

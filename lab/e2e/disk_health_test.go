@@ -21,7 +21,7 @@ import (
 var predictFailure string
 
 // TestSMART runs one OSD on an emulated SCSI disk that predicts its own failure, and one on a disk without
-// SMART. Ceph must get that verdict through sudo and smartctl in the OSD's pod.
+// SMART. Ceph must get that verdict through sudo and smartctl in the OSD's pod. It needs a lab of its own.
 func TestSMART(t *testing.T) {
 	k := startKernelCluster(t, plainA)
 	k.ceph.OSDs = 2

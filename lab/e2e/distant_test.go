@@ -26,6 +26,7 @@ const (
 
 // TestDistantPeer uses a cluster on the far side of a slow link as an external cluster and as a mirroring peer.
 // The operator must reach it at the first attempt.
+// TUN devices add a round trip of 300 ms. It needs an empty lab.
 func TestDistantPeer(t *testing.T) {
 	c := start(t, "e2edistant", 4)
 	if c.preexisting {

@@ -99,6 +99,8 @@ type drill struct {
 
 // TestDisasterRecovery mirrors a volume from the small cluster to the lab's own, stops the small one,
 // fails over and fails back. "make demo-dr" runs its first subtest.
+// The others cover the trash, a missing and a stuck schedule, a revoked token, aborted connections, a volume group, a RADOS namespace,
+// retiring a site and pairing again.
 func TestDisasterRecovery(t *testing.T) {
 	c := start(t, "e2edr", 3)
 	c.up(t)

@@ -30,6 +30,8 @@ const stepTimeout = 5 * time.Minute
 
 // TestCluster covers the lifecycle of a cluster with four nodes, six disks and three mons. Its
 // subtests depend on each other.
+// They cover the bootstrap, an operator restart that changes nothing, valid and invalid edits, added and pulled disks, and the loss of a
+// mon's node.
 func TestCluster(t *testing.T) {
 	c := start(t, "e2e", 4, "node1", "node2")
 	c.up(t)

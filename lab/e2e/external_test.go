@@ -77,6 +77,8 @@ func (c consumer) helm(t *testing.T, args ...string) {
 }
 
 // TestExternalCluster follows docs/guides/external-cluster.md. Its subtests depend on each other.
+// It covers export and import, the plugin, volumes and a bucket, mon and mgr failover, an old import and key rotation. With the admin key,
+// no deletion may touch the provider's own filesystem, users and images.
 func TestExternalCluster(t *testing.T) { consumer{start(t, "e2eexternal", 3)}.test(t, "lab") }
 
 // TestExternalClusterOnReef has a provider that runs Ceph 18.

@@ -29,6 +29,7 @@ const daemonsOnVictim = `"placement":{"mon":` + alsoOnVictim + `,"osd":` + alsoO
 
 // TestFencedStorageNode cuts off one of three nodes with a mon and an OSD each, which also has a mounted volume. On the
 // host network, the fence covers the address of that mon and OSD. The node returns without a reboot.
+// Ceph must get all copies back, and every acknowledged write must be intact. It needs a lab of its own.
 func TestFencedStorageNode(t *testing.T) {
 	l := startMoveLab(t, "host", daemonsOnVictim)
 	l.lab.MustKubectl(t, "apply", "--server-side", "-f", filepath.Join(repository, "deploy", "node-fencing.yaml"))

@@ -58,6 +58,7 @@ const tenantManifests = `
 
 // TestGitOps applies the output of `helm template` all at once, and then checks what TestFlux does not:
 // the health of each resource while it changes, and the return of deleted objects.
+// Pods use the small node image, tagged latest, without a registry. It needs an empty lab.
 func TestGitOps(t *testing.T) {
 	log.SetLogger(logr.Discard())
 	g := &gitOps{cluster: start(t, "gitops", 3), pvc: ceph.PVC{Namespace: "shop", Name: "data"}}

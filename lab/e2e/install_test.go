@@ -20,6 +20,7 @@ const buildahInPlaceOfDocker = `buildah build --build-arg CEPH_IMAGE=$CEPH_IMAGE
 
 // TestInstallFromCheckout follows the install guide in a copy of the checkout, with a registry that requires a login.
 // Only the images of Ceph and the CSI drivers come from the lab.
+// It builds with buildah in place of docker, on the lab's base images, and ends with verify. It starts a lab of its own.
 func TestInstallFromCheckout(t *testing.T) {
 	const tag = "1234567"          // a commit's hash may look like a number, which Helm must not convert
 	t.Setenv(labstate.EnvName, "") // the installation needs an empty lab

@@ -30,6 +30,7 @@ type integrations struct {
 
 // TestObjectIntegrations connects a store to Vault, RabbitMQ and Keystone as the examples do. Each subtest
 // can run alone. The last one deletes the store.
+// The test installs and starts all three, and crashes the broker. Debian's gateway cannot send to Kafka.
 func TestObjectIntegrations(t *testing.T) {
 	c := start(t, "integrations", 3)
 	c.up(t)

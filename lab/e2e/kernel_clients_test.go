@@ -31,6 +31,7 @@ type kernelClient struct {
 }
 
 // TestKernelMount uses Linux's RBD, CephFS and NFS clients with what the operator publishes by default.
+// The client is the storage guest. The test kills an MDS, and follows the Kerberos guide with MIT's KDC.
 func TestKernelMount(t *testing.T) {
 	k := kernelClient{cluster: start(t, "e2ekeys", 3)}
 	k.up(t)

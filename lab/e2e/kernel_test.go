@@ -55,6 +55,8 @@ type kernelCluster struct {
 // TestKernelNode runs OSD pods on real udev, LVM and dm-crypt, through power failures and disk swaps, and
 // reads checksummed data after each step. The subtests depend on each other only through the lab, so with
 // CASTELLAN_LAB_NAME a run can continue at any of them.
+// The steps that replace in place, rebuild on the same disk, lose a key and use Vault may directly follow create. OSD liveness probes are
+// off. It needs a lab of its own.
 func TestKernelNode(t *testing.T) {
 	k := startKernelCluster(t, plainA, plainB, plainMetadata, encryptedA, encryptedB, encryptedMetadata)
 	for _, step := range []struct {
@@ -668,7 +670,7 @@ func (k *kernelCluster) rotateThroughPowerCut(t *testing.T) {
 }
 
 // TestMultipath runs a raw and an encrypted OSD on disks with two paths, under multipathd, through an
-// update, the loss of a path and a power cut.
+// update, the loss of a path and a power cut. It needs a lab of its own.
 func TestMultipath(t *testing.T) {
 	k := startKernelCluster(t, plainA, plainB)
 	k.ceph.OSDs = 2

@@ -63,6 +63,8 @@ func TestUnfencedMoveKeepsData(t *testing.T) {
 
 // TestLostNode loses a node whose pod writes to an image with only "layering" and to a subvolume, both
 // through Linux's clients. Each subtest can run alone.
+// The faults are a power cut, a partition that heals after the move, a deleted Node, and an operator that is killed between the fence and
+// the taint. Each checks every acknowledged write, e2fsck, and that a reboot lifts the fence. It needs a lab of its own.
 func TestLostNode(t *testing.T) {
 	a := startFencing(t, "", "{activeCount: 1}")
 	for _, c := range []struct {
@@ -95,7 +97,7 @@ const mdsOnVictim = `{activeCount: 1, activeStandby: true, livenessProbe: {disab
     podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [
       {labelSelector: {matchLabels: {app: rook-ceph-mds}}, topologyKey: kubernetes.io/hostname}]}}}`
 
-// TestLostNodeOnHostNetwork cuts the power of a node whose address is also that of the active MDS.
+// TestLostNodeOnHostNetwork cuts the power of a node whose address is also that of the active MDS. It needs a lab of its own.
 func TestLostNodeOnHostNetwork(t *testing.T) {
 	a := startFencing(t, "host", mdsOnVictim)
 	if active := a.awaitStandbyMDS(t); !strings.HasPrefix(active, a.addresses[victim]+":") {

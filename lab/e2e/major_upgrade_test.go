@@ -56,6 +56,8 @@ type majorUpgrade struct {
 }
 
 // TestMajorUpgrade follows docs/operations/upgrading.md under block, file and S3 writes. Its steps depend on each other.
+// From Ceph 18.2 to 20.2, it meets operator kills, bad images, a failed canary and its revert, a pause, a refused downgrade and a dead
+// node, and then moves to aes256k keys. It needs a lab of its own.
 func TestMajorUpgrade(t *testing.T) {
 	u := &majorUpgrade{soak: &soak{cluster: start(t, "major", 3), random: seeded(t)}}
 	u.ceph.Reef, u.nfs = true, testNFS{testFS{u.cluster, ceph.Namespace, "myfs"}}

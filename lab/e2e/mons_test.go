@@ -29,6 +29,7 @@ import (
 type healingMons struct{ repairs }
 
 // TestMonsHeal moves and repairs mons under writes. Its steps depend on each other.
+// It covers mons move, mons that spread from one node to three, a change to the host network, and a corrupt store.
 func TestMonsHeal(t *testing.T) {
 	h := healingMons{repairs{diagnosis{start(t, "e2eheal", 3)}}}
 	h.ceph.Patch = `{"spec":{"mgr":{"count":1},"mon":{"count":3,"allowMultiplePerNode":true},"healthCheck":{"daemonHealth":{"mon":{"interval":"10s"}}},
@@ -123,7 +124,7 @@ func (h healingMons) corruptStore(t *testing.T) {
 const movableVolumes = "/var/lib/rook/movable"
 
 // TestMonsShareANode locks a mon out of its node, and then powers off a third mon's node. The two remaining mons must form
-// a quorum on one node, which has no memory left for another mon, and must separate again.
+// a quorum on one node, which has no memory left for another mon, and must separate again. It needs an empty lab.
 func TestMonsShareANode(t *testing.T) {
 	h := healingMons{repairs{diagnosis{start(t, "e2eshare", 3)}}}
 	h.offerMovableVolumes(t)

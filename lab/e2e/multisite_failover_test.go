@@ -55,6 +55,8 @@ func (f failoverLab) expectMaster(t *testing.T, name string) {
 }
 
 // TestMultisiteFailover moves the master zone there and back, and rotates the realm's keys.
+// It follows docs/guides/object-multisite.md over HTTPS with a private CA. It also covers a stalled metadata sync, a data sync that stops
+// silently, a forced failover, and the removal of a zone.
 func TestMultisiteFailover(t *testing.T) {
 	c := start(t, "failover", 3)
 	c.up(t)

@@ -49,6 +49,7 @@ func (c *cluster) newZone(t *testing.T, name, realm, gateway string) [4]cephObje
 }
 
 // TestMultisite replicates a claim's bucket between two Ceph clusters, and sends its notifications.
+// It also covers lag, sync errors, filters and deletion.
 func TestMultisite(t *testing.T) {
 	const realm, zone, store = 0, 2, 3
 	c := start(t, "multisite", 3)

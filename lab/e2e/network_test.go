@@ -88,6 +88,7 @@ timeout 5 rados --ms-client-mode=crc -p lab ls 2>&1 || echo osd refused`, "lab",
 }
 
 // TestMultus runs cluster-multus.yaml on real Multus and macvlan interfaces.
+// It covers replication on the cluster network, encryption, an unconnected node and refused changes.
 func TestMultus(t *testing.T) {
 	c := start(t, "multus", 3)
 	c.multusNetworks(t)
@@ -239,6 +240,8 @@ spec: {clusterIP: %s, publishNotReadyAddresses: true, selector: {%s: %q}, ports:
 }
 
 // TestNetworkChanges moves a cluster from one network to the next while a pod writes to a PVC.
+// The cluster goes to the host network and back, and then with one mon to exported Services, to Multus with encryption, and to host address
+// ranges.
 func TestNetworkChanges(t *testing.T) {
 	c := start(t, "networks", 3)
 	c.multusNetworks(t)

@@ -31,6 +31,7 @@ issue() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -
 )
 
 // TestObjectStore follows a store from its creation to its deletion. Its steps depend on each other.
+// It covers S3 with rclone and curl, TLS, the renewal of a certificate under load, and a killed gateway.
 func TestObjectStore(t *testing.T) {
 	rclone, err := os.ReadFile("/usr/bin/rclone")
 	if err != nil {

@@ -43,6 +43,7 @@ spec:
 
 // TestNetworkPolicies installs the charts with policies enforced from the start, uses block, file and
 // object storage, and checks who can connect to what.
+// kube-router enforces the policies. It needs an empty lab.
 func TestNetworkPolicies(t *testing.T) {
 	c := start(t, "policies", 3)
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))

@@ -29,6 +29,7 @@ const recoveryTimeout = 12 * time.Minute
 
 // TestSitePowerCut cuts the power of all nodes under writes, and then reads the data through every protocol. It changes
 // nothing between the boot and those reads. Its steps depend on each other.
+// In the end, an NFS server starts without the directory of one export. It needs a lab of its own.
 func TestSitePowerCut(t *testing.T) {
 	c := start(t, "e2ecut", 3)
 	s := &powerCutLab{diagnosis: diagnosis{c}, nfs: testNFS{testFS{c, ceph.Namespace, "myfs"}}, written: map[ceph.PVC]writerReport{}}

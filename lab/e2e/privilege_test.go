@@ -17,6 +17,7 @@ import (
 )
 
 // TestLeastPrivilege runs what the admission policies, caps and mounts confine, with the tokens and keys of real pods.
+// It covers host OSDs, an OSD on a PVC, discovery, a bucket claim, the crash key's caps and a gateway's sockets. It needs a lab of its own.
 func TestLeastPrivilege(t *testing.T) {
 	e := startTenants(t)
 	e.toolboxScript(t, "ceph health mute POOL_NO_REDUNDANCY --sticky")

@@ -122,6 +122,7 @@ spec:
 `
 
 // TestOSDsOnPVCs takes device sets through their lifecycle, with checksummed data and operator kills.
+// It covers growing, a pending and a used volume, expansion, moving, replacing, shrinking and cleanup. It needs a lab of its own.
 func TestOSDsOnPVCs(t *testing.T) {
 	r := startOnPVCs(t, "e2epvc", 3, true)
 	networkVolume := func(t *testing.T) { r.lab.AddBlockVolume(t, "fast", "10Gi", "node1", "node2", "node3") }

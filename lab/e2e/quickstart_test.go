@@ -16,6 +16,7 @@ import (
 )
 
 // TestQuickstart follows the quickstart from make up to make down, knowing only what its commands print.
+// It also runs the upgrade guide's Helm commands. It starts a lab of its own.
 func TestQuickstart(t *testing.T) {
 	if _, err := build.Lookup("bin", "golden"); err != nil {
 		unavailable(t, err)

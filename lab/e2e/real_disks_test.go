@@ -42,6 +42,8 @@ type realDisks struct{ *replacements }
 
 // TestRealDisks replaces and moves disks that are not blank, not of one size and not swapped at once, under checksummed
 // writes. Each subtest can run alone.
+// Each of three nodes has one disk that is over half full. The test also covers a used disk that is wiped as advised, evicted pods and a
+// damaged store. It needs a lab of its own.
 func TestRealDisks(t *testing.T) {
 	r := realDisks{&replacements{cluster: startWith(t, "e2edisks", testlab.Options{Nodes: 3, Disks: 1, DiskSize: strconv.Itoa(realDiskSize)})}}
 	limit := fmt.Sprintf(`{"requests":{"ephemeral-storage":"1Mi"},"limits":{"ephemeral-storage":"%dMi"}}`, evictionLimit)

@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// recipe is a task of docs/how-do-i.md. See docs/development/recipes.md.
+// recipe is a task of docs/how-do-i.md. See docs/development/e2e.md.
 type recipe struct {
 	// link is the task's link on that page. It must be the first field of a row, where TestTasksLeadToRecipes finds it.
 	link string

@@ -43,6 +43,9 @@ const (
 // TestRelease builds a release and follows the guide to offline installs in both ways, with nothing but the release's files and a
 // registry that requires a login. Only the images of Ceph and the CSI drivers are on the nodes beforehand.
 // Each subtest can run alone: -run '^TestRelease$/^helm$'.
+// The subtest reproducible compares a second build. The subtest lifecycle upgrades the charts under load, follows the uninstall guide in
+// both ways, and runs cluster-production.yaml on the same disks, without metadata devices. The test installs Debian's buildah, skopeo and
+// docker-registry, and starts labs of its own.
 func TestRelease(t *testing.T) {
 	t.Setenv(labstate.EnvName, "") // each installation needs an empty lab
 	installPackages(t, "buildah", "jq", "skopeo", "docker-registry", "apache2-utils")

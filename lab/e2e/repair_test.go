@@ -26,6 +26,7 @@ func (r repairs) kubectl(t *testing.T, args ...string) string {
 }
 
 // TestRepairs follows docs/operations/mons.md and repairs.md. Its steps depend on each other.
+// It interrupts mons restore-quorum, and mons rebuild from a backup with two active MDS ranks, and reads block, file and S3 data back.
 func TestRepairs(t *testing.T) {
 	r := repairs{diagnosis{startWith(t, "e2erepair", testlab.Options{Nodes: 3}, "node1", "node2")}}
 	if !r.preexisting {

@@ -26,6 +26,7 @@ type nodeReplacement struct {
 }
 
 // TestReplaceNode replaces one of three nodes under checksummed writes. Each subtest can run alone.
+// The node is reinstalled with a blank disk, or fenced and removed for a successor. It needs a lab of its own.
 func TestReplaceNode(t *testing.T) {
 	r := &replacements{cluster: start(t, "e2enode", 4)}
 	if r.preexisting {

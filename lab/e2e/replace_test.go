@@ -52,6 +52,7 @@ var objects string
 // TestReplacement covers the ways an administrator can replace OSD disks, on real Ceph with six
 // OSDs, three nodes and three replicas. Each subtest can run alone: -run
 // 'TestReplacement/two_at_once'.
+// They include cancellation, operator kills, a node restart, a manual purge and the plugin.
 func TestReplacement(t *testing.T) {
 	r := replaceable(t)
 	for _, p := range []struct {

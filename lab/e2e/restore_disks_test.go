@@ -47,6 +47,9 @@ type withoutBackup struct {
 
 // TestRestoreWithoutBackup follows docs/operations/restore-without-backup.md. Its steps depend on each other. With CSI_IMAGE,
 // the real ceph-csi creates the volumes, and mounts them on the kernel node.
+// After etcd is erased, the same manifests must start no new cluster, and restore must bring back block, file and S3 data with only what
+// the commands print. A second restore follows cluster stop, without the mons' stores, and meets a second cluster, outdated stores, a
+// missing node, an encrypted OSD, interruptions and an abort. It needs a lab of its own.
 func TestRestoreWithoutBackup(t *testing.T) {
 	l := &withoutBackup{lostKubernetes: &lostKubernetes{diagnosis: diagnosis{start(t, "e2enobackup", 3)}}}
 	l.ceph.Config = slowOSDConfig

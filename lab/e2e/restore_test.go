@@ -46,6 +46,8 @@ type lostKubernetes struct {
 }
 
 // TestRestoreOnNewKubernetes follows the second half of docs/operations/backup.md. Its steps depend on each other.
+// etcd is erased, and node names, addresses and the Service range change. restore runs with and without the mons' stores, is interrupted,
+// and meets a quota that refuses a PVC. The OSDs are on disks, on a PVC, and encrypted on the kernel node. It needs a lab of its own.
 func TestRestoreOnNewKubernetes(t *testing.T) {
 	l := &lostKubernetes{diagnosis: diagnosis{startWith(t, "e2erestore", testlab.Options{Nodes: 3}, "node1", "node2")}}
 	l.ceph.OSDs = 4

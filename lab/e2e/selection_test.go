@@ -20,6 +20,8 @@ import (
 )
 
 // TestDiskSelection checks which of six disks become OSDs, and with which settings.
+// It covers inherited selectors, device classes, a rook-config-override without a final newline, and an OSD whose cephx user was removed.
+// It needs an empty lab.
 func TestDiskSelection(t *testing.T) {
 	c := startWith(t, "e2eselect", testlab.Options{Nodes: 3, Disks: 2})
 	if c.preexisting {

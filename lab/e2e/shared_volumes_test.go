@@ -17,6 +17,8 @@ import (
 )
 
 // TestSharedVolumes writes to one CephFS volume from three nodes at once.
+// The volume has the lifecycle of TestBlockVolumes. Writes go on during an operator restart, an MDS kill, a node drain and an update to a
+// retagged image.
 func TestSharedVolumes(t *testing.T) {
 	c := start(t, "e2eshared", 3)
 	c.up(t)

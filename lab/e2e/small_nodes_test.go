@@ -54,7 +54,7 @@ func (c *cluster) expectNoAlert(t *testing.T) {
 }
 
 // TestSingleNode follows the page for one virtual machine with the script of the workflow for the upstream images, makes the
-// page's mistakes, and grows the cluster to three nodes under checksummed writes.
+// page's mistakes, and grows the cluster to three nodes under checksummed writes. It needs a lab of its own.
 func TestSingleNode(t *testing.T) {
 	c := start(t, "single", 3)
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))
@@ -155,6 +155,7 @@ spec:
 `
 
 // TestSmallNodes runs small-nodes.yaml through what makes Ceph's daemons grow. No container may be killed for memory.
+// That is full caches, a lost node and its backfill, a scrub and restarts. It needs a lab of its own.
 func TestSmallNodes(t *testing.T) {
 	c := start(t, "small", 3)
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))

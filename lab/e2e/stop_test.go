@@ -28,6 +28,8 @@ type stopLab struct {
 }
 
 // TestStopAndStart follows docs/operations/stop-and-start.md. Its steps depend on each other.
+// It covers a power cut while stopped, a forced stop under writes, the user's own flags, and a node in maintenance beyond the timeouts. It
+// needs a lab of its own.
 func TestStopAndStart(t *testing.T) {
 	s := &stopLab{diagnosis: diagnosis{start(t, "e2estop", 3)}, written: map[ceph.PVC]writerReport{}}
 	s.ceph.Patch = `{"spec":{"mgr":{"count":1},"disruptionManagement":{"managePodBudgets":true,"osdMaintenanceTimeout":1},

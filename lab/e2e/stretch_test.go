@@ -29,6 +29,8 @@ import (
 
 // TestStretch runs cluster-stretch.yaml on five nodes. The operator and the client run on node1 and
 // node7, which take the replacements of mons at the end.
+// Under writes, it covers changes by hand that endanger the cluster, a lost zone, a split, a new arbiter, mons restore-quorum and mons
+// rebuild.
 func TestStretch(t *testing.T) {
 	arbiter, west, east := "node2", []string{"node3", "node4"}, []string{"node5", "node6"}
 	c := startWith(t, "e2estretch", testlab.Options{Nodes: 7}, west[0], west[1], east[0], east[1])

@@ -31,6 +31,7 @@ const takenDriver = ceph.Namespace + ".rbd.csi.ceph.com"
 
 // TestCSITakeover starts the operator beside Rook's CSI workloads, while a pod writes to a volume that they have
 // mounted with krbd. It then goes back to those workloads.
+// The workloads are those of Rook 1.17, with the stand-in. It measures the pause of provisioning and attaching. It needs an empty lab.
 func TestCSITakeover(t *testing.T) {
 	c := takeover{start(t, "takeover", 3)}
 	c.up(t)

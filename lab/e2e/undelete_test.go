@@ -135,6 +135,7 @@ func (g volumeGuide) awaitRetentionProblem(t *testing.T, text string) {
 }
 
 // TestUndelete follows docs/guides/undelete.md with a block and a file volume.
+// It covers a deleted namespace, a name that is taken, a namespace's limit, expiry, volumes that a user retains, and turning undelete off.
 func TestUndelete(t *testing.T) {
 	g := volumeGuide{diagnosis{start(t, "e2eundelete", 3)}, "undelete.md"}
 	g.up(t)

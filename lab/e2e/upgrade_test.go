@@ -34,6 +34,7 @@ const (
 )
 
 // TestBrokenImage rolls out an image whose mons do not start, and reverts it, while a pod writes to a PVC.
+// Two power failures cost the quorum before the revert.
 func TestBrokenImage(t *testing.T) {
 	c := start(t, "broken", 3)
 	c.ceph.ShortSoak = false

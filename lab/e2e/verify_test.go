@@ -32,6 +32,8 @@ spec:
 `
 
 // TestVerify runs "kubectl castellan verify" on the charts' block, file and bucket classes, healthy and broken.
+// The classes retain their volumes, and a user has an available volume. verify is interrupted, and meets a wrong key, a missing pool and a
+// broken node plugin. Nothing may remain in Kubernetes or Ceph. It needs an empty lab.
 func TestVerify(t *testing.T) {
 	c := start(t, "e2everify", 3)
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))

@@ -70,6 +70,8 @@ spec:
 `
 
 // TestVolumeSwap takes a StatefulSet's checksummed data through the guides' recipes that end with a swap.
+// The data moves in from a directory on a node, to another pool, back to a snapshot, and back to the old volume. The test also runs with
+// CSI_IMAGE.
 func TestVolumeSwap(t *testing.T) {
 	l := startWithVolumes(t, "volumeswap")
 	l.lab.Apply(t, readExample(t, "pool-test.yaml", "replicapool", "fast"))

@@ -57,6 +57,8 @@ spec:
 `
 
 // TestBlockVolumes takes the RBD examples through a volume's lifecycle.
+// Volumes, also erasure coded and in a RADOS namespace, are moved, expanded, snapshotted, restored, cloned and deleted. Writes go on during
+// an operator restart, a mon failover and a key rotation.
 func TestBlockVolumes(t *testing.T) {
 	c := start(t, "e2eblock", 3)
 	c.up(t)

@@ -28,7 +28,7 @@ type zoneLoss struct {
 	cloud *testlab.Cloud
 }
 
-// TestZoneLoss installs zones-pvcs.yaml, and compares the line "Single fault" of the status with a power cut of each zone.
+// TestZoneLoss installs zones-pvcs.yaml, and compares the line "Single fault" of the status with a power cut of each zone. It needs a lab of its own.
 func TestZoneLoss(t *testing.T) {
 	c := startWith(t, "zoneloss", testlab.Options{Nodes: 5})
 	c.ceph.OSDs = 3
