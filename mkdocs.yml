@@ -180,9 +180,7 @@ nav:
   - Development:
       - development/kit.md
       - development/records.md
-      - development/keys.md
       - development/osd-operations.md
-      - development/diagnoses.md
       - development/adoption.md
       - development/testing.md
       - development/security-tests.md
@@ -192,9 +190,6 @@ nav:
       - development/lab-csi.md
       - development/counterparts.md
       - development/lab-differences.md
-      - development/test-log.md
       - development/e2e.md
-      - development/recipes.md
-      - development/benchmarks.md
       - development/new-releases.md
       - development/release.md

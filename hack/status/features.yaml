@@ -6,10 +6,8 @@
 #   since     Results of older commits do not count. Set it when you extend a test for this feature.
 #   unproven  The tests replace something essential with a stand-in, so the row never says "Works".
 #   missing   The feature is not implemented.
-#   readme    "NAME" or "NAME; CAVEAT" also puts the row into the README: a NAME that simply works into a sentence, others into a table.
-#             Write NAME as it would appear in the middle of that sentence.
 
-# When the release candidate, 206d06e1, was committed. The README names only the features that have passed since then.
+# When the release candidate, 206d06e1, was committed. A feature whose tests last passed before then is "Passed earlier".
 candidate: 2027-01-04T16:49:13Z
 
 sections:
@@ -18,7 +16,6 @@ sections:
     - name: CephCluster on host devices, [conditions](reference/conditions.md), [mon failover](operations/mons.md), operator crashes
       tests: TestCluster test/crash/TestCreate
       limits: Operator crashes during the bootstrap only in simulation
-      readme: OSDs on host disks, mon failover
     - name: Mons on PVCs and the host network
       tests: TestOtherMons
     - name: "[Moving mons](operations/mons.md#move-a-mon), and rebuilding a corrupt store"
@@ -43,26 +40,21 @@ sections:
     - name: "[A lost node](operations/lost-node.md): fencing, moving its kernel RBD and CephFS volumes, and its return"
       tests: TestLostNode TestFencedStorageNode TestCephCSI
       limits: With ceph-csi itself, only a power cut. Shared addresses, several lost nodes and a dead kubelet only in simulation. A malicious node can get addresses fenced that the operator does not know.
-      readme: fencing a lost node
     - name: "[External clusters](guides/external-cluster.md)"
       tests: TestExternalCluster
       limits: The provider is Castellan's. Never with Rook's import scripts.
-      readme: external clusters
     - name: "[Stretch clusters](guides/stretch-cluster.md): zone loss, a split, a new arbiter, repairs of the mons"
       tests: TestStretch
       limits: Never with a Ceph upgrade or Rook's cluster
-      readme: stretch clusters
     - name: "[Multus](guides/networking.md), wire encryption and address ranges in a running cluster"
       tests: TestNetworkChanges
       limits: Only macvlan, and no kernel client. Multi-cluster Services have only met stand-in addresses.
-      readme: Multus, wire encryption
     - name: New clusters with Multus, IPv6 or dual stack; [NetworkPolicies](guides/networking.md#limit-who-can-connect)
       tests: TestMultus TestIPv6 TestDualStack TestNetworkPolicies
       limits: Dual stack does not work with kernel clients
     - name: Floating mon, LVM-mode OSDs on PVCs
       missing: true
       limits: Clusters that have them must not be migrated
-      readme: floating mon, LVM-mode OSDs on PVCs
 
 - title: Installation and updates
   rows:
@@ -79,14 +71,13 @@ sections:
       limits: A few GiB of data, for minutes, with the stand-in for ceph-csi. The load fills no cache, and brings an OSD to only half of its memory target.
     - name: "A [release](development/release.md), [installed](getting-started/install-offline.md) from a registry with a password"
       tests: TestRelease
-      limits: Only amd64, and on the lab's base images. The programs for arm64 are only started under qemu-user, by `make test-arm64`. The GitHub workflows have never run.
+      limits: Only amd64, as root, and on the lab's base images. The programs for arm64 are only started under qemu-user, by `make test-arm64`.
     - name: "[Other Ceph and CSI images](development/lab.md#other-images) in the lab"
       tests: TestOtherImages
-      limits: Only with copies of the lab's own images. The [workflow for the upstream images](development/testing.md#upstream-images) has never run.
+      limits: Only `make up`, with copies of the lab's own images. Never with another Debian suite or archive.
     - name: "[Helm charts](reference/charts.md): install, upgrade under load, uninstall"
       tests: TestRelease
       since: 2026-12-30T00:00:00Z
-      readme: Helm charts with Rook's values
     - name: "The charts' [defaults](reference/charts.md#defaults): disks, PGs, alerts and drains"
       tests: TestDefaultInstall
       limits: Without CPU and memory requests, and with the stand-in for ceph-csi
@@ -105,8 +96,7 @@ sections:
       limits: A new installation, never a migration from Rook
     - name: "[Migration from Rook](getting-started/migrate-from-rook.md) 1.14 to 1.21, and back"
       tests: TestSwitchFromRook test/migrate/TestGuide test/migrate/TestAdoptEveryKind test/migrate/TestAdoptReleases test/migrate/TestRebuildAfterSwitch
-      limits: "[Rook 1.19 and 1.20, built from source](development/test-log.md#real-rook). Rook 1.19 only with an earlier version of the guide. Other releases, object stores and manifests only in simulation."
-      readme: adopting a running Rook cluster; tested with 1.19 and 1.20, built from source
+      limits: "[Rook 1.19 and 1.20, built from source](development/counterparts.md#builds-from-source), and the present guide only with 1.20. Other releases, object stores and plain manifests only in simulation."
     - name: Adoption takes no [unused disk](getting-started/migrate-from-rook.md#unused-disks) without consent
       tests: test/migrate/TestAdoptionTakesNoDisk
     - name: "[Taking over the CSI pods](reference/csi-takeover.md) of Rook 1.14 to 1.19"
@@ -125,11 +115,9 @@ sections:
     - name: "[Major upgrades](operations/upgrading.md) from Ceph 18.2.7 to 20.2.4"
       tests: TestMajorUpgrade
       limits: Three OSDs; no mirroring, multisite or encryption
-      readme: Ceph upgrades
     - name: "[Node drains](operations/drains.md) and the [disruption budget](reference/disruption-budget.md)"
       tests: TestDisruptionBudget
       limits: The turns of several cordoned nodes were tested only against the fake Ceph.
-      readme: managed node drains
     - name: "[Stopping a cluster, node maintenance](operations/stop-and-start.md)"
       tests: TestStopAndStart
       limits: Never with a stretch cluster, NFS, NVMe-oF or mirroring
@@ -141,7 +129,7 @@ sections:
   rows:
     - name: "[Disk replacement](operations/osd-replacement.md) on raw devices: failed disks, cancelling, interruptions"
       tests: TestReplacement
-      readme: disk replacement
+      limits: Never with a physical disk. Matching a swapped disk was tried by hand on emulated SATA (cold only), NVMe, SAS, RAID, virtio-scsi and virtio-blk. USB is refused.
     - name: "[Replacement in place](operations/osd-replacement.md#when-the-data-has-nowhere-to-go) on three hosts with one disk each"
       tests: TestSwapOnly test/replace/TestInPlace test/replace/TestInPlaceOnFullDisks test/replace/TestInPlaceBadInput test/replace/TestInPlaceOnPVCs test/replace/TestConsentEnds test/replace/TestConsentIsForOneDisk test/replace/TestOnlyADeadDiskNeedsNoConsent
       limits: Encryption in a separate test. Two full disks per host, metadata devices, PVCs, erasure coding and an accepted loss only in simulation
@@ -166,7 +154,6 @@ sections:
     - name: Encryption and metadata devices, with replacement and power cuts; multipath disks
       tests: TestKernelNode TestMultipath
       limits: On the [kernel node](development/lab.md#the-kernel-node), without liveness probes or a TPM
-      readme: encrypted OSDs, metadata devices
     - name: Several OSDs per disk, a failed metadata device, encrypting existing OSDs
       tests: lab/guest/noderun/TestSeveralPerDevice lab/guest/noderun/TestMetadataLost lab/guest/noderun/TestEncryptInPlace test/replace/TestMetadataDeviceDead
       limits: The operator's part only in simulation
@@ -175,7 +162,6 @@ sections:
       limits: LVM, encryption and automatic removal only in simulation
     - name: "[OSDs on PVCs](guides/osds-on-pvcs.md): growing, expanding, moving, replacing, shrinking"
       tests: TestOSDsOnPVCs
-      readme: OSDs on PVCs
     - name: "[The loss of a zone](reference/single-faults.md), with mons and OSDs on PVCs"
       tests: TestZoneLoss
       limits: With the lab's own zonal volumes, never with a cloud's CSI driver
@@ -200,11 +186,9 @@ sections:
     - name: "[Pools](guides/block-storage.md), RADOS namespaces, CephClients"
       tests: TestBlockKinds
       limits: Hybrid pools only in simulation
-      readme: block pools, RADOS namespaces, Ceph users
     - name: "[CSI drivers](guides/csi-drivers.md), and RBD and CephFS volumes: expand, snapshot, restore, clone"
       tests: TestBlockVolumes TestSharedVolumes TestKernelMount TestDriverLeftovers TestCephCSI
-      limits: Only one test has the [real driver](development/test-log.md#real-drivers). The others have a [stand-in](development/lab-csi.md).
-      readme: CSI drivers and volumes; with ceph-csi built from source
+      limits: Only one test has the [real driver](development/counterparts.md#builds-from-source), and the others a [stand-in](development/lab-csi.md). The real one never with volume groups, rbd-nbd, IPv6 or enforced NetworkPolicies.
     - name: Shared raw block, `ReadOnlyMany` and encrypted volumes, trim, and an update of the driver under writes
       tests: TestCephCSI
       limits: Kernel clients only. The passphrase is in a Secret, never in a KMS.
@@ -220,7 +204,6 @@ sections:
     - name: "[RBD mirroring](guides/disaster-recovery.md) by snapshots, failover and failback"
       tests: TestDisasterRecovery TestVolumeReplication
       limits: Both Ceph clusters are in one Kubernetes cluster. Never with Ramen. Other modes only in simulation.
-      readme: RBD mirroring
     - name: An RBD mirroring peer and an external cluster across a round trip of 300 ms
       tests: TestDistantPeer
       limits: One image, and no packet loss. Never with CephFS mirroring or multisite.
@@ -231,7 +214,6 @@ sections:
     - name: "[NVMe-oF gateways](guides/nvmeof.md)"
       tests: TestNVMeOFDataPath internal/controller/nvmeof/TestLifecycle
       limits: One gateway, and an initiator in user space. Never failover, the kernel's initiator or the CSI driver.
-      readme: NVMe-oF; with one gateway built from source, and never with its CSI driver
     - name: RBD and CephFS volumes on Linux 6.1 and 6.12, through a [key rotation](operations/key-rotation.md#csi)
       tests: TestOlderKernels
       limits: With the stand-in for ceph-csi
@@ -243,14 +225,11 @@ sections:
   rows:
     - name: "[Filesystems](guides/file-storage.md): ranks, updates, deletion, preservation"
       tests: TestFilesystemLifecycle
-      readme: shared filesystems
     - name: "[CephFS mirroring](guides/file-mirroring.md)"
       tests: TestFilesystemMirroring
-      readme: CephFS mirroring
     - name: "[NFS](guides/nfs.md): exports, a killed server, scaling"
       tests: TestNFS
       limits: An NFS 4.0 client (libnfs)
-      readme: NFS
     - name: "[NFS with Kerberos](guides/nfs.md#kerberos)"
       tests: TestKernelMount
       since: 2026-12-27T00:00:00Z
@@ -262,25 +241,21 @@ sections:
       limits: Never with snapshots
     - name: NFS exports of buckets
       missing: true
-      limits: An export made with `ceph nfs export create rgw` did not work when it was tried
-      readme: NFS exports of buckets
+      limits: An export made with `ceph nfs export create rgw` does not work
 
 - title: Object storage
   rows:
     - name: "[Object stores](guides/object-storage.md): S3, TLS, scaling, deletion"
       tests: TestObjectStore TestSharedPools
       limits: External gateways only with a bucket claim
-      readme: object stores
     - name: "[Users, accounts](guides/object-users.md) and [bucket claims](guides/bucket-claims.md)"
       tests: TestObjectTenants
       limits: No claims in accounts, and no read-only claims
-      readme: object users, bucket claims
     - name: "A user's [default placement and storage class](guides/object-users.md#choose-where-a-users-data-goes)"
       tests: TestCertificateAndPlacement
     - name: "[Multisite](guides/object-multisite.md) with two zones, and [notifications](guides/bucket-notifications.md) over HTTP"
       tests: TestMultisite
-      limits: One Kubernetes cluster. Several zone groups only in simulation.
-      readme: multisite, bucket notifications
+      limits: One Kubernetes cluster. Several zone groups only in simulation. The [wait of a deleted user in a secondary zone](reference/deletion.md#secondary-zones) has run only on the fake Ceph and the fake gateway.
     - name: "[Zone failover](guides/object-multisite.md#fail-over) and rotation of a realm's keys, over HTTPS"
       tests: TestMultisiteFailover
       limits: Two zones in one Kubernetes cluster. The [restart for a stalled sync](guides/object-multisite.md#users-and-buckets-do-not-arrive) ran only for a new zone.
@@ -292,7 +267,6 @@ sections:
     - name: "[COSI](guides/cosi.md)"
       tests: TestCOSI internal/controller/object/cosi/TestLifecycle
       limits: The policy `Delete` only with an empty bucket
-      readme: COSI; built from source
     - name: restic and rclone as S3 clients
       tests: TestS3Clients
       limits: On Ceph 20.2.4, restic needs [an option that reopens a CVE](reference/ceph-versions.md#s3-uploads-are-refused)
@@ -303,7 +277,6 @@ sections:
       tests: TestRestoreAfterKeyRotation
       since: 2026-12-30T00:00:00Z
       limits: NFS, NVMe-oF and mirror daemons only in simulation
-      readme: cephx key rotation
     - name: Least-privilege RBAC and admission policies, [device discovery](guides/discovery.md)
       tests: TestLeastPrivilege test/integration/TestNoAccountEscalates
       limits: See the [threat model](reference/threat-model.md). Never on OpenShift.
@@ -317,17 +290,18 @@ sections:
     - name: "[Dashboard](guides/dashboard.md), metrics and [alerts](guides/monitoring.md#alerts)"
       tests: TestDashboardInBrowser TestMonitoring
       limits: Five kinds of alert are provoked; the other rules are only evaluated
-      readme: dashboard, metrics, alerts; never with Grafana itself
     - name: "[The dashboard's own certificate](guides/dashboard.md#use-your-own-certificate), and its renewal"
       tests: TestCertificateAndPlacement
       limits: One mgr, and an RSA key
     - name: Exporters, ServiceMonitors, [Grafana dashboards](guides/monitoring.md#grafana-dashboards)
       tests: TestExporter internal/controller/nodedaemon/TestMonitors
-      limits: The dashboards' queries run in Prometheus, never in Grafana
+      limits: The dashboards' queries run in Prometheus, never in Grafana. The exporter never with HTTPS.
     - name: "[kubectl plugin](operations/kubectl-plugin.md): Ceph's tools, `why`, `plan`, `support-bundle`"
       tests: TestDiagnose
-      limits: The progress of upgrades in `status` only in simulation
-      readme: the kubectl plugin
+      limits: The progress of upgrades in `status` only in simulation. Never on macOS or Windows, or installed with krew.
+    - name: "[Rook's plugin and runbooks](reference/rook-tools.md)"
+      tests: internal/plugin/commands/TestCommandLinesOfRooksPlugin
+      limits: "`kubectl rook-ceph` only up to the command and flags that each documented line selects. Rook's runbooks have not been followed on real Ceph."
     - name: "The [advice of `why`](operations/troubleshooting.md) ends common faults"
       tests: TestAdviceWorks TestVolumeAdviceWorks
       limits: With the stand-in for ceph-csi. No clock skew, failing hardware or slow network. Most [known messages](reference/failures.md) were tested only as text

@@ -1,12 +1,10 @@
-// Command status writes the tables of docs/status.md, the comparison in README.md and the log of test runs, from features.yaml
-// and the recorded results of hack/qualify. Arguments are results files, which it records first. Run it from the repository root.
+// Command status writes the tables of docs/status.md from features.yaml and the recorded results of hack/qualify.
+// Arguments are results files, which it records first. Run it from the repository root.
 package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -32,9 +30,9 @@ type section struct {
 
 // feature is a row of features.yaml, which explains the fields.
 type feature struct {
-	Name, Tests, Limits, Readme string
-	Since                       time.Time
-	Unproven, Missing           bool
+	Name, Tests, Limits string
+	Since               time.Time
+	Unproven, Missing   bool
 }
 
 func main() {
@@ -59,10 +57,7 @@ func run(files []string) error {
 		return fmt.Errorf("features.yaml: %w", err)
 	}
 
-	var page, log strings.Builder
-	log.WriteString("## Tests of each feature\n\n| Feature | Tests |\n|---|---|\n")
-
-	var readme comparison
+	var page strings.Builder
 	for _, s := range features.Sections {
 		fmt.Fprintf(&page, "## %s\n\n| Feature | State | Tested | Limits |\n|---|---|---|---|\n", s.Title)
 		for _, f := range s.Rows {
@@ -71,137 +66,101 @@ func run(files []string) error {
 				return fmt.Errorf("features.yaml: %s: %w", f.Name, err)
 			}
 			fmt.Fprintf(&page, "| %s | %s | %s | %s |\n", f.Name, v.state, v.tested, f.Limits)
-			if v.evidence != "" {
-				fmt.Fprintf(&log, "| %s | %s |\n", link.ReplaceAllString(f.Name, "$1"), v.evidence)
-			}
-			if f.Readme != "" {
-				readme.add(f.Readme, v.state)
-			}
 		}
 		page.WriteString("\n")
 	}
 
-	return errors.Join(
-		fill("docs/status.md", strings.TrimSuffix(page.String(), "\n")),
-		fill("README.md", readme.String()),
-		fill("docs/development/test-log.md", log.String()+"\n"+summary(recorded)+"\n"+all.failures()))
+	return fill("docs/status.md", strings.TrimSuffix(page.String(), "\n"))
 }
-
-// link matches a link in Markdown, and captures its text.
-var link = regexp.MustCompile(`\[([^]]*)\]\([^)]*\)`)
 
 // verdict is what the recorded results say about a feature.
 type verdict struct {
 	state string
 	// tested tells users where the feature has passed in the lab, and when.
 	tested string
-	// evidence tells developers its tests by environment, and the commit.
-	evidence string
 }
 
 // judge returns the verdict on a feature.
 func (f feature) judge(recorded map[string]result, candidate time.Time) (verdict, error) {
-	tests := map[string][]string{}
-	var lab, failed int
+	tests := strings.Fields(f.Tests)
+	var labTests int
 	var passes []result
 	var labs []string
-	var skipped bool
-	for name := range strings.FieldsSeq(f.Tests) {
+	var failed, simulated bool
+	for _, name := range tests {
 		dir, function := path.Split(name)
 		dir = cmp.Or(dir, "lab/e2e/")
 		needsLab, err := find(dir, function)
 		if err != nil {
 			return verdict{}, err
 		}
-		where := environment(dir, needsLab)
-		text := "`" + function + "`"
-		if needsLab {
-			lab++
-			if !slices.Contains(labs, where) {
-				labs = append(labs, where)
-			}
-
-			r, ok := recorded[strings.TrimPrefix(dir, "lab/")+function]
-			switch {
-			case r.outcome == "fail":
-				failed++
-				text += " (**failed**)"
-			case !ok || r.outcome != "pass" || r.date.Before(f.Since):
-				text += " (no result)"
-			case strings.Contains(r.note, "skipped"):
-				passes = append(passes, r)
-				skipped = true
-				text += " (parts skipped)"
-			default:
-				passes = append(passes, r)
-			}
+		if !needsLab {
+			simulated = simulated || isSimulation(dir)
+			continue
 		}
-		tests[where] = append(tests[where], text)
-	}
-	var parts []string
-	for _, where := range slices.Sorted(maps.Keys(tests)) {
-		parts = append(parts, where+": "+strings.Join(tests[where], ", "))
-	}
 
-	// A claim is only as recent as the oldest result that it rests on.
-	var tested string
-	if len(passes) > 0 {
-		oldest := slices.MinFunc(passes, func(a, b result) int { return a.date.Compare(b.date) })
-		commit, _ := oldest.version()
-		day := oldest.date.Format("2 January 2006")
-		parts = append(parts, fmt.Sprintf("Passed at `%s` (%s)", commit, day))
-
-		// Beside a test that has failed or has no result, a date would read as a pass of the whole feature.
-		if len(passes) == lab {
-			tested = strings.Join(labs, ", ") + ", " + day
-			if skipped {
-				tested += " (parts skipped)"
-			}
+		labTests++
+		if where := labOf(dir); !slices.Contains(labs, where) {
+			labs = append(labs, where)
+		}
+		switch r := recorded[strings.TrimPrefix(dir, "lab/")+function]; {
+		case r.outcome == "fail":
+			failed = true
+		case r.outcome == "pass" && !r.date.Before(f.Since):
+			passes = append(passes, r)
 		}
 	}
 
-	var state string
+	// Beside a test that has failed or has no result, a date would read as a pass of the whole feature.
+	var v verdict
+	var oldest time.Time
+	if labTests > 0 && len(passes) == labTests {
+		// A claim is only as recent as the oldest result that it rests on.
+		oldest = slices.MinFunc(passes, func(a, b result) int { return a.date.Compare(b.date) }).date
+		v.tested = strings.Join(labs, ", ") + ", " + oldest.Format("2 January 2006")
+		if slices.ContainsFunc(passes, func(r result) bool { return strings.Contains(r.note, "skipped") }) {
+			v.tested += " (parts skipped)"
+		}
+	}
+
+	// The first case that applies wins.
 	switch {
 	case f.Missing:
-		state = "Not implemented"
-	case failed > 0:
-		state = "**Lab test failed**"
+		v.state = "Not implemented"
+	case failed:
+		v.state = "**Lab test failed**"
 	case len(tests) == 0:
-		state = "Untested"
+		v.state = "Untested"
 	case f.Unproven:
-		state = "Unproven"
-	case lab == 0 && tests[simulation] == nil:
-		state = "Unit tests only"
-	case lab == 0:
-		state = "Simulation only"
-	case len(passes) < lab:
-		state = "No recorded result"
-	case slices.ContainsFunc(passes, func(r result) bool { return r.date.Before(candidate) }):
-		state = passedEarlier
+		v.state = "Unproven"
+	case labTests == 0 && simulated:
+		v.state = "Simulation only"
+	case labTests == 0:
+		v.state = "Unit tests only"
+	case len(passes) < labTests:
+		v.state = "No recorded result"
+	case oldest.Before(candidate):
+		v.state = "Passed earlier"
 	default:
-		state = works
+		v.state = "Works"
 	}
-	return verdict{state: state, tested: tested, evidence: strings.Join(parts, ". ")}, nil
+	return v, nil
 }
 
-const (
-	works         = "Works"
-	passedEarlier = "Passed earlier"
-	simulation    = "Simulation"
-)
-
-func environment(dir string, needsLab bool) string {
+// labOf names what the lab tests of a directory run against.
+func labOf(dir string) string {
 	switch {
-	case needsLab && dir == "lab/e2e/":
+	case dir == "lab/e2e/":
 		return "Real Ceph"
-	case needsLab && strings.HasPrefix(dir, "lab/guest/"):
+	case strings.HasPrefix(dir, "lab/guest/"):
 		return "Storage guest"
-	case needsLab:
-		return "Lab without Ceph"
-	case strings.HasPrefix(dir, "test/"), strings.HasPrefix(dir, "cmd/"), strings.HasPrefix(dir, "internal/controller/"):
-		return simulation
 	}
-	return "Unit tests"
+	return "Lab without Ceph"
+}
+
+// isSimulation reports whether the tests of a directory run against simulated nodes or the fake Ceph.
+func isSimulation(dir string) bool {
+	return strings.HasPrefix(dir, "test/") || strings.HasPrefix(dir, "cmd/") || strings.HasPrefix(dir, "internal/controller/")
 }
 
 // find fails unless a directory has the test.

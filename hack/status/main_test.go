@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestStates generates the pages for one feature from a history of test results, and checks the state that the feature gets.
+// TestStates generates the page for one feature from a history of test results, and checks the state that the feature gets.
 // The release candidate is of 2 January 2026.
 func TestStates(t *testing.T) {
 	const (
@@ -23,14 +23,6 @@ func TestStates(t *testing.T) {
 		return strings.Replace(line(outcome, day), "TestA", "TestA:one,two", 1)
 	}
 	unexplained := strings.Replace(line("fail", "02"), "cause: known", "", 1)
-
-	// The test log has the tests and the commit, which the status page leaves out. The keys are names of cases below.
-	evidence := map[string]string{
-		"passed":            "| F | Real Ceph: `TestA`. Passed at `abc` (2 January 2026) |",
-		"the oldest of two": "| F | Real Ceph: `TestA`, `TestB`. Passed at `abc` (2 January 2026) |",
-		"never run":         "| F | Real Ceph: `TestA` (no result) |",
-		"simulated":         "| F | Simulation: `TestA` |",
-	}
 
 	for name, c := range map[string]struct {
 		// feature has the fields of the feature in features.yaml.
@@ -50,6 +42,11 @@ func TestStates(t *testing.T) {
 			feature:  "tests: TestA TestB",
 			recorded: line("pass", "03") + strings.Replace(line("pass", "01"), "TestA", "TestB", 1),
 			want:     "| Passed earlier |",
+		},
+		"parts skipped": {
+			feature:  "tests: TestA",
+			recorded: strings.Replace(line("pass", "02"), "cause: known", "skipped TestA/one", 1),
+			want:     "| Works | Real Ceph, 2 January 2026 (parts skipped) |",
 		},
 		"never run":           {feature: "tests: TestA", want: "| No recorded result |  |"},
 		"skipped":             {feature: "tests: TestA", added: line("skip", "02"), want: "| No recorded result |"},
@@ -79,15 +76,13 @@ func TestStates(t *testing.T) {
 			t.Chdir(t.TempDir())
 			const test = "\nfunc TestA(t *testing.T)"
 			for file, text := range map[string]string{
-				"hack/status/features.yaml":    "{candidate: 2026-01-02T00:00:00Z, sections: [{title: T, rows: [{name: F, readme: R, " + c.feature + "}]}]}",
-				"lab/e2e/a_test.go":            "//go:build lab\n" + test + "\nfunc TestB(t *testing.T)",
-				"test/a/a_test.go":             test,
-				"internal/a/a_test.go":         test,
-				"README.md":                    markers,
-				"docs/status.md":               markers,
-				"docs/development/test-log.md": markers,
-				resultsFile:                    header + c.recorded,
-				"new.tsv":                      header + c.added,
+				"hack/status/features.yaml": "{candidate: 2026-01-02T00:00:00Z, sections: [{title: T, rows: [{name: F, " + c.feature + "}]}]}",
+				"lab/e2e/a_test.go":         "//go:build lab\n" + test + "\nfunc TestB(t *testing.T)",
+				"test/a/a_test.go":          test,
+				"internal/a/a_test.go":      test,
+				"docs/status.md":            markers,
+				resultsFile:                 header + c.recorded,
+				"new.tsv":                   header + c.added,
 			} {
 				_ = os.MkdirAll(filepath.Dir(file), 0o755)
 				if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -113,20 +108,14 @@ func TestStates(t *testing.T) {
 			}
 
 			page, _ := os.ReadFile("docs/status.md")
-			log, _ := os.ReadFile("docs/development/test-log.md")
-			failed := strings.Count(c.recorded+c.added, "\tfail\t")
-			if listed := strings.Count(string(log), "| `abc` | `e2e/TestA` |"); listed != failed {
-				t.Errorf("%d failed runs are listed, want %d:\n%s", listed, failed, log)
-			}
-			if !strings.Contains(string(log), evidence[name]) {
-				t.Errorf("want %q in\n%s", evidence[name], log)
+			if !strings.Contains(string(page), c.want) {
+				t.Errorf("want %q in the status page:\n%s", c.want, page)
 			}
 
-			// The README names the feature, as R, only if it works.
-			readme, _ := os.ReadFile("README.md")
-			inReadme, works := strings.Contains(string(readme), "real Ceph: R."), strings.Contains(c.want, "Works")
-			if !strings.Contains(string(page), c.want) || inReadme != works {
-				t.Errorf("want %q in the status page, and the feature in the README: %t\n%s\n%s", c.want, works, page, readme)
+			saved, _ := os.ReadFile(resultsFile)
+			failed := strings.Count(c.recorded+c.added, "\tfail\t")
+			if kept := strings.Count(string(saved), "\tfail\t"); kept != failed {
+				t.Errorf("%d failed runs are kept, want %d:\n%s", kept, failed, saved)
 			}
 		})
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"regexp"
@@ -110,18 +109,6 @@ func (all results) newest() map[string]result {
 	return newest
 }
 
-// failures lists every failed run, newest first.
-func (all results) failures() string {
-	var text strings.Builder
-	text.WriteString("## Failed runs\n\nA later pass does not remove a failure from this list.\n\n| Commit | Test | Note |\n|---|---|---|\n")
-	for _, r := range slices.SortedStableFunc(slices.Values(all), func(a, b result) int { return b.date.Compare(a.date) }) {
-		if r.outcome == "fail" {
-			fmt.Fprintf(&text, "| `%s` | `%s` | %s |\n", r.commit, r.wholeTest(), r.note)
-		}
-	}
-	return text.String()
-}
-
 func parse(line string) (r result, err error) {
 	f := strings.Split(line, "\t")
 	if len(f) == 5 {
@@ -139,23 +126,4 @@ func parse(line string) (r result, err error) {
 	r.date, err = time.Parse(time.RFC3339, f[5])
 	r.date = r.date.UTC() // so that results compare with ==
 	return r, err
-}
-
-// summary says how old the results are.
-func summary(recorded map[string]result) string {
-	counts := map[string]map[string]int{}
-	for _, r := range recorded {
-		commit, _ := r.version()
-		key := r.date.UTC().Format("2006-01-02 15:04") + " | `" + commit + "`"
-		if counts[key] == nil {
-			counts[key] = map[string]int{}
-		}
-		counts[key][r.outcome]++
-	}
-	var text strings.Builder
-	text.WriteString("## Age of the results\n\n| Committed (UTC) | Commit | Tests passed | Failed |\n|---|---|---|---|\n")
-	for _, key := range slices.Sorted(maps.Keys(counts)) {
-		fmt.Fprintf(&text, "| %s | %d | %d |\n", key, counts[key]["pass"], counts[key]["fail"])
-	}
-	return text.String()
 }

@@ -64,7 +64,7 @@ func TestTasksLeadToRecipes(t *testing.T) {
 			runsFully := slices.Contains(run, link) && !hasExemptBlock
 
 			if !runsFully && !strings.Contains(recipe.Text, notTested) {
-				t.Errorf("TestRecipes does not run all of this recipe, so it must say %q. See docs/development/recipes.md.", notTested+":**")
+				t.Errorf("TestRecipes does not run all of this recipe, so it must say %q. See docs/development/e2e.md.", notTested+":**")
 			}
 		})
 	}
