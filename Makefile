@@ -102,7 +102,7 @@ endif
 	@$(MAKE) -s qualify TESTS="$(or $(TESTS),csi $(if $(CSI_ADDONS_IMAGE),csi-addons))"
 
 .PHONY: record
-record: ## add the results of make gate, qualify and soak, or FILES, to docs/results.tsv, docs/status.md and README.md
+record: ## add the results of make gate, qualify and soak, or FILES, to docs/results.tsv and docs/status.md
 	go run ./hack/status $(or $(FILES),qualify/results.tsv)
 
 MINUTES ?= 20
@@ -179,7 +179,8 @@ release: ## build the images, charts, manifests, plugin, SBOMs and notes of the 
 	hack/release $(VERSION)
 
 .PHONY: docs
-docs: ## build the documentation into site/ and check its links (needs micromamba)
+docs: ## build the documentation into site/; fails on a broken link, a commit hash or a seed (needs micromamba)
+	hack/check-pages *.md $$(find docs -name '*.md')
 	hack/mkdocs build
 
 tools: $(TOOLS)/golangci-lint $(TOOLS)/controller-gen $(TOOLS)/crd-ref-docs $(TOOLS)/gotestsum ## install the pinned tools into the cache
@@ -203,7 +204,7 @@ verify: generate ## check formatting, and that generated files and go.mod are up
 	@for module in $(OWN_MODULES); do \
 		go -C $$module mod tidy -diff || { echo "$$module/go.mod is not tidy: run 'go -C $$module mod tidy' and commit the result"; exit 1; }; \
 	done
-	@git diff --exit-code --stat -- api deploy docs README.md internal/names/zz_generated.go || \
+	@git diff --exit-code --stat -- api deploy docs internal/names/zz_generated.go || \
 		{ echo "generated files differ: run 'make generate' and commit the result"; exit 1; }
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "gofmt:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 
@@ -330,7 +331,7 @@ SIZES ?= 300 1000 3000 10000
 bench-sizes: ## run bench for each of SIZES with ten OSDs per node, plot the results and print the sizing table
 	mkdir -p bin && rm -f bin/bench.tsv
 	for n in $(SIZES); do $(MAKE) -s bench OSDS=$$n PER_NODE=10 STEPS=noop,restart,down,batch RESULTS=bin/bench.tsv || break; done
-	go run ./hack/benchplot bin/bench.tsv docs/development/benchmarks.svg
+	go run ./hack/benchplot bin/bench.tsv docs/reference/benchmarks.svg
 
 USERS ?= 200
 CLAIMS ?= 100
