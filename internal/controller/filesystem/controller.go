@@ -10,6 +10,7 @@
 package filesystem
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -142,6 +143,7 @@ func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesys
 	// A deletion that can proceed needs nothing more. A blocked one keeps the daemons updated, so it needs the rest.
 	if deleting(filesystem) {
 		c.observeDeletion(ctx, filesystem, cluster, &observed)
+		observed.blocker = cmp.Or(observed.blocker, kit.HoldDestruction(filesystem))
 		if observed.blocker == nil {
 			return observed, nil
 		}
@@ -226,6 +228,9 @@ func (*controller) Plan(filesystem *cephv1.CephFilesystem, cluster access.Cluste
 			Do:   []kit.Action{standbysRecord.Of(filesystem.Name).Save(true)},
 			Wait: waiting(ReasonMDSNotReady, "adopting the standbys of filesystem %s", filesystem.Name),
 		}
+	// No daemon is needed once the filesystem is gone. Without a blocker, kit has seen one that the cache does not show yet.
+	case deleting(filesystem) && (observed.fs == nil || observed.blocker == nil):
+		return kit.Plan{}
 	case deleting(filesystem):
 		return observed.planWhileBlocked(filesystem, cluster)
 	case observed.ProvidersUser() != nil:
