@@ -307,7 +307,7 @@ sections:
       limits: With the stand-in for ceph-csi. No clock skew, failing hardware or slow network. Most [known messages](reference/failures.md) were tested only as text
     - name: A simulated user follows the commands that `status` prints
       tests: test/remedies/TestEveryRemedyWorks
-      limits: Only for the common faults. The suite lists the reasons whose commands it does not follow
+      limits: Of a reason's several remedies, usually one is followed. Not followed are those that need a person's judgement or only read, and those for mirrored RBD images.
     - name: "[`verify`](operations/verify.md) for block, file and bucket classes"
       tests: TestVerify TestCephCSI
       limits: Never for NVMe-oF classes
