@@ -60,10 +60,10 @@ type Deletion struct {
 	// Found are the hosts that hold data according to the objects that exist now.
 	Found cleanup.Hosts
 	// Stored is the host list that an earlier reconcile has saved in a ConfigMap, and StoredFSID the fsid saved with it.
-	// HostsStored reports whether that ConfigMap exists.
-	Stored      cleanup.Hosts
-	StoredFSID  string
-	HostsStored bool
+	// StoredIn is that ConfigMap, or nil.
+	Stored     cleanup.Hosts
+	StoredFSID string
+	StoredIn   *corev1.ConfigMap
 	// Workloads are the resources that run daemons; Daemons are their remaining pods.
 	Workloads []kit.Object
 	Daemons   []corev1.Pod
@@ -142,11 +142,10 @@ func (c *Controller) observeDestruction(ctx context.Context, cl *cephv1.CephClus
 	}
 	deletion.Nodes = nodes.Items
 
-	deletion.Stored, deletion.StoredFSID, err = cleanup.Read(ctx, c.Live, cl.Namespace)
+	deletion.Stored, deletion.StoredFSID, deletion.StoredIn, err = cleanup.Read(ctx, c.Live, cl.Namespace)
 	if err != nil {
 		return nil, fmt.Errorf("reading the hosts to clean: %w", err)
 	}
-	deletion.HostsStored = deletion.Stored != nil
 
 	// An imported identity has the provider's fsid, and the provider's disks must never be wiped.
 	if deletion.imported() {
@@ -461,8 +460,8 @@ func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			return refusal
 		}
 
-		data := hosts.Data(observed.Cluster.FSID)
-		persisted := deletion.HostsStored && maps.Equal(data, deletion.Stored.Data(deletion.StoredFSID))
+		data := hosts.Data(deletion.StoredIn, observed.Cluster.FSID)
+		persisted := deletion.StoredIn != nil && maps.Equal(data, deletion.Stored.Data(deletion.StoredIn, deletion.StoredFSID))
 		if !persisted {
 			plan := delayDeletion(kit.Wait{
 				Reason: "CleanupPreparing", For: time.Second,
@@ -641,11 +640,7 @@ func fencedByReplacement(workload kit.Object) bool {
 
 // cleanHosts runs a Job on each host and finishes the deletion when all have succeeded.
 func cleanHosts(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.Plan {
-	progress, err := planCleanupJobs(cl, observed, hosts)
-	if err != nil {
-		return kit.Plan{Err: err}
-	}
-
+	progress := planCleanupJobs(cl, observed, hosts)
 	if len(progress.busy)+len(progress.failing) == 0 {
 		return finishCleanup(cl, observed, hosts, progress)
 	}
@@ -666,7 +661,7 @@ type cleanupProgress struct {
 }
 
 // planCleanupJobs compares the cleanup Jobs with those that the hosts need.
-func planCleanupJobs(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) (cleanupProgress, error) {
+func planCleanupJobs(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) cleanupProgress {
 	deletion := observed.Deletion
 	hasNode := map[string]bool{}
 	for i := range deletion.Nodes {
@@ -677,11 +672,7 @@ func planCleanupJobs(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Ho
 	desiredJobs := map[string]bool{}
 	for _, name := range hosts.Names() {
 		host := hosts[name]
-		desired, err := cleanup.Job(observed.Cluster, host, cleanup.Request(observed.Cluster, host, cl.Spec.CleanupPolicy.SanitizeDisks), &cl.Spec)
-		if err != nil {
-			return cleanupProgress{}, fmt.Errorf("building the cleanup Job of host %s: %w", name, err)
-		}
-
+		desired := cleanup.Job(observed.Cluster, host, cleanup.Request(observed.Cluster, host, cl.Spec.CleanupPolicy.SanitizeDisks), &cl.Spec)
 		desiredJobs[desired.Name] = true
 		job := deletion.Jobs[desired.Name]
 		// A host with Volumes stands for the PVCs of one OSD, and is not the name of a node.
@@ -718,7 +709,7 @@ func planCleanupJobs(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Ho
 			progress.obsoleteJobs = append(progress.obsoleteJobs, jobs.Ref(deletion.Jobs[name]))
 		}
 	}
-	return progress, nil
+	return progress
 }
 
 // finishCleanup deletes the PVCs of the wiped OSDs, and finishes the deletion once their keys are gone too.
