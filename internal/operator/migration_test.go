@@ -17,8 +17,10 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/state"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -90,6 +92,40 @@ func TestOperatorFollowsTheVersionOfItsState(t *testing.T) {
 	})
 	if text := f.log.(*lockedBuffer).String(); strings.Contains(text, errMigrated.Error()) {
 		t.Errorf("the next start has migrated again:\n%s", text)
+	}
+}
+
+// The operator is rolled back to a release that knows no stamp, and upgraded to the same build again.
+func TestMigrationsRunAgainAfterARollback(t *testing.T) {
+	own := &appsv1.Deployment{Namespace: "ns", Name: "rook-ceph-operator"}
+	store, err := kittest.NewStore(scheme(), own)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &process{live: store.Client(), operator: pods.Operator{Namespace: "ns"}}
+	migrates := func() bool {
+		t.Helper()
+		stamp, readErr := state.Read(t.Context(), p.live, "ns")
+		migrate, err := p.pendingMigration(t.Context(), scope{}, stamp, func() {})
+		if migrate != nil {
+			err = migrate(t.Context())
+		}
+		if err := errors.Join(readErr, err); err != nil {
+			t.Fatal(err)
+		}
+		return migrate != nil
+	}
+
+	got := []bool{migrates(), migrates()}
+	for _, image := range []string{"earlier", "this"} {
+		own.ResourceVersion = ""
+		own.Spec.Template.Spec.Containers = []corev1.Container{{Image: image}}
+		if err := p.live.Update(t.Context(), own); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got = append(got, migrates(), migrates()); !slices.Equal(got, []bool{true, false, true, false}) {
+		t.Errorf("two starts before the rollback and two after it have migrated: %v; want the first of each", got)
 	}
 }
 

@@ -497,7 +497,11 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, watched sc
 	if err != nil {
 		return err
 	}
-	if migrate := p.pendingMigration(watched, stamp, func() { restart(errMigrated) }); migrate != nil && !standsBy {
+	migrate, err := p.pendingMigration(ctx, watched, stamp, func() { restart(errMigrated) })
+	if err != nil {
+		return err
+	}
+	if migrate != nil && !standsBy {
 		return mgr.Add(migrate)
 	}
 

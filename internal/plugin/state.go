@@ -3,6 +3,7 @@ package plugin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -13,6 +14,9 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/state"
 )
+
+// ErrOutdated is part of the error of CheckState if the state has a higher version than the plugin reads.
+var ErrOutdated = errors.New("upgrade the plugin")
 
 // CheckState fails unless this plugin may change the state of the operators that a command can reach.
 //
@@ -55,6 +59,9 @@ func (p *Plugin) checkState(ctx context.Context, target Target) error {
 		stamp, err := state.Read(ctx, p.Client, operatorNamespace)
 		if err != nil {
 			return Explain(err, "reading the version of the operator's state")
+		}
+		if err := state.Current().CheckReadable(stamp); err != nil {
+			return fmt.Errorf("%w: %w", err, ErrOutdated)
 		}
 		if err := state.Current().CheckWritable(stamp); err != nil {
 			return err

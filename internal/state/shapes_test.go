@@ -215,8 +215,9 @@ func addKeys(t *testing.T, lines sets.Set[string], names *packages.Package) {
 				lines.Insert("key " + key + " on " + kind)
 			}
 
-			isList := strings.HasSuffix(key, "/client-profiles") // of names, so it has no fields
-			if strings.Contains(doc, "as JSON") && !isList && !lines.Has("annotation "+key+" . object") {
+			// These hold a list of names, and an object of Kubernetes.
+			hasNoOwnType := slices.Contains([]string{"client-profiles", "saved-pvc"}, path.Base(key))
+			if strings.Contains(doc, "as JSON") && !hasNoOwnType && !lines.Has("annotation "+key+" . object") {
 				t.Errorf("the annotation %s holds JSON: add its type to the list of documents", key)
 			}
 			return true

@@ -460,13 +460,19 @@ func (u *selfUpgrade) restoreCommand(writtenBy castellanBuild) string {
 // goBack runs without a pause of rollouts, and with daemons whose pods the new build has made.
 func (u *selfUpgrade) goBack(t *testing.T) {
 	u.switchTo(t, u.previous, "back")
-	u.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "configmap", "castellan-state", "--ignore-not-found")
 	u.awaitReady(t, u.osdCount())
 	u.backUpWith(t, u.previous)
 }
 
 func (u *selfUpgrade) upgradeAgain(t *testing.T) {
+	stamp := func() string {
+		return u.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "configmap/castellan-state", "-o", "jsonpath={.data}")
+	}
+	before := stamp()
 	u.switchTo(t, u.current, "again")
+	if stamp() == before {
+		t.Errorf("the stamp is still %s, want the migrations to have run again", before)
+	}
 	u.awaitReady(t, u.osdCount())
 	u.checkSpareDisk(t)
 	u.checkData(t)

@@ -23,7 +23,7 @@ import (
 
 func TestReadOnlyCommandsExist(t *testing.T) {
 	for _, path := range readOnlyCommands() {
-		if cmd, rest, err := Root(testVersion, Connect).Find(strings.Fields(path)); err != nil || len(rest) > 0 || !isReadOnly(cmd) {
+		if _, rest, err := Root(testVersion, Connect).Find(strings.Fields(path)); err != nil || len(rest) > 0 {
 			t.Errorf("there is no command %q: %v", path, err)
 		}
 	}
@@ -36,6 +36,7 @@ func TestNewerStateStopsOnlyCommandsThatChange(t *testing.T) {
 		"restore":                            true,
 		"restore-deleted":                    true,
 		"mons cancel":                        true,
+		"node fence n1 --confirm n1":         true,
 		"cluster stop":                       true,
 		"operator set ROOK_LOG_LEVEL DEBUG":  true,
 		"-n shop volume undelete data":       true,
@@ -71,6 +72,20 @@ func TestNewerStateStopsOnlyCommandsThatChange(t *testing.T) {
 		refused := err != nil && strings.Contains(err.Error(), "needs Castellan v9.0.0 or later")
 		if refused != wantRefused || len(store.Writes()) > 0 {
 			t.Errorf("%s: got %v and the writes %v; want refused: %t, and no write", line, err, store.Writes(), wantRefused)
+		}
+	}
+}
+
+func TestDamagedStampHoldsNoFence(t *testing.T) {
+	store, err := kittest.NewStore(operator.Scheme(t), &corev1.ConfigMap{Namespace: "ns", Name: state.ConfigMap})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line, wantRefused := range map[string]bool{"node fence": false, "node unfence": true} {
+		cmd, _, _ := Root(testVersion, Connect).Find(strings.Fields(line))
+		cmd.SetContext(t.Context())
+		if err := checkState(cmd, &plugin.Plugin{Client: store.Client()}, plugin.Target{Namespace: "ns"}); (err != nil) != wantRefused {
+			t.Errorf("%s: checkState = %v, want refused: %t", line, err, wantRefused)
 		}
 	}
 }

@@ -100,10 +100,8 @@ func (c *connection) runE(do run) func(*cobra.Command, []string) error {
 		if err != nil {
 			return err
 		}
-		if !isReadOnly(cmd) {
-			if err := p.CheckState(cmd.Context(), target); err != nil {
-				return err
-			}
+		if err := checkState(cmd, p, target); err != nil {
+			return err
 		}
 		return do(cmd.Context(), p, target, args)
 	}

@@ -293,3 +293,14 @@ func TestEveryStepHasARow(t *testing.T) {
 		t.Errorf("%d rows have no step, want none", len(rows))
 	}
 }
+
+// A later release has added a field to the state of a replacement, and is rolled back.
+func TestSavingKeepsTheFieldsOfALaterRelease(t *testing.T) {
+	deployment := &appsv1.Deployment{Annotations: map[string]string{names.ReplacementStateAnnotation: `{"uuid":"u","later":1}`}}
+	b := &builder{observed: observe.Observed{Deployment: deployment}, patched: deployment.DeepCopy(), toSave: plan.SavedState{UUID: "u", Replaced: "v"}}
+
+	b.saveIn(names.ReplacedAnnotation)
+	if got := b.patched.Annotations[names.ReplacedAnnotation]; !strings.Contains(got, `"later":1`) || !strings.Contains(got, `"replaced":"v"`) {
+		t.Errorf("the saved state is %s, want the new uuid and the unknown field", got)
+	}
+}
