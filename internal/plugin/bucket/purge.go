@@ -3,6 +3,7 @@ package bucket
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
+	"github.com/castellan-storage/castellan/internal/progress"
 	"github.com/castellan-storage/castellan/internal/storage/keptbuckets"
 )
 
@@ -26,6 +28,9 @@ import (
 func Purge(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, confirm string) (none plugin.Outcome, _ error) {
 	record, err := find(ctx, p, target, "purge", name)
 	if err != nil {
+		return none, err
+	}
+	if err := kit.CheckDestruction(record.ObjectBucket); err != nil {
 		return none, err
 	}
 	return purge(ctx, p, []keptbuckets.Record{record}, confirm, overrideRetain)
@@ -37,10 +42,20 @@ func PurgeAll(ctx context.Context, p *plugin.Plugin, target plugin.Target, confi
 	if err != nil {
 		return none, err
 	}
+
+	// An unknown key may be a tenant's, so it holds only its own bucket. The command fails after it has done the rest.
+	var held error
+	records = slices.DeleteFunc(records, func(record keptbuckets.Record) bool {
+		err := kit.CheckDestruction(record.ObjectBucket)
+		held = errors.Join(held, err)
+		return err != nil
+	})
 	if len(records) == 0 {
-		return plugin.Done("No bucket is kept."), nil
+		return plugin.Done("No bucket is kept."), held
 	}
-	return purge(ctx, p, records, confirm, respectRetain)
+
+	outcome, err := purge(ctx, p, records, confirm, respectRetain)
+	return outcome, errors.Join(err, held)
 }
 
 // Arguments of purge.
@@ -53,7 +68,9 @@ const (
 func purge(ctx context.Context, p *plugin.Plugin, records []keptbuckets.Record, confirm string, evenIfRetained bool) (none plugin.Outcome, _ error) {
 	var lines []string
 	var doomed []keptbuckets.Record
-	for _, record := range records {
+	shown := p.ShowProgress(ctx, "Read %d of %d kept buckets")
+	for i, record := range records {
+		progress.Report(shown, progress.Count{Done: i, Total: len(records)})
 		store, err := findStore(ctx, p, record)
 		if err != nil {
 			return none, err
@@ -84,7 +101,10 @@ func purge(ctx context.Context, p *plugin.Plugin, records []keptbuckets.Record, 
 	if err := checkUnused(ctx, p, doomed); err != nil {
 		return none, err
 	}
-	for _, record := range records {
+	shown = p.ShowProgress(ctx, "Handed %d of %d buckets to the operator")
+	for i, record := range records {
+		progress.Report(shown, progress.Count{Done: i, Total: len(records)})
+
 		// The policy holds the operator to what was confirmed, even if a store that was gone is created again.
 		policy := corev1.PersistentVolumeReclaimRetain
 		if slices.Contains(doomed, record) {
