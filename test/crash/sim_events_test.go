@@ -609,6 +609,7 @@ func (s *simulation) restoreEtcd(pick int) error {
 	if saved := among(pick, usable...); saved.store != nil {
 		s.fault("restore etcd from %s", saved.taken.Format(timeFormat))
 		s.store.Restore(saved.store, "Node")
+		s.listed = listedOSDs{} // a restore keeps the revision
 		s.etcdRestored = true
 		s.operator.Restart()
 	}

@@ -148,6 +148,7 @@ func (s *simulation) eraseKubernetes() error {
 	}
 	s.fault("erase Kubernetes")
 	s.store.Restore(empty, "Node")
+	s.listed = listedOSDs{} // a restore keeps the revision
 	s.operator.Restart()
 	// Objects and the quorum may be absent, but no disk may change.
 	s.inv.inUse = false

@@ -93,6 +93,7 @@ type simulation struct {
 	ctx      context.Context
 	operator *kittest.Stepper
 	log      strings.Builder
+	listed   listedOSDs
 	// loggedState is the last state of Ceph in the log.
 	loggedState string
 
@@ -498,7 +499,22 @@ type osd struct {
 }
 
 // osds returns the OSDs that have a Deployment. These are shallow copies: call DeepCopy before changing one.
-func (s *simulation) osds() (all []osd) {
+func (s *simulation) osds() []osd {
+	// Every rule asks for them in every round, and most rounds change no object.
+	if revision := s.store.Revision(); s.listed.store != s.store || s.listed.revision != revision {
+		s.listed = listedOSDs{s.store, revision, s.listOSDs()}
+	}
+	return slices.Clone(s.listed.osds)
+}
+
+// listedOSDs holds the OSDs at one revision of a store.
+type listedOSDs struct {
+	store    *kittest.Store
+	revision int64
+	osds     []osd
+}
+
+func (s *simulation) listOSDs() (all []osd) {
 	var list appsv1.DeploymentList
 	if err := s.client.List(s.ctx, &list, client.MatchingLabels{"app": spec.App}, client.UnsafeDisableDeepCopy); err != nil {
 		s.t.Fatal(err)

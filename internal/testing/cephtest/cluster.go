@@ -12,7 +12,6 @@ package cephtest
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -467,17 +466,6 @@ func fail(errno syscall.Errno, format string, a ...any) reply {
 }
 
 func done(format string, a ...any) reply { return reply{status: fmt.Sprintf(format, a...)} }
-
-// jsonReply writes v the way mons do: after a blank line.
-func jsonReply(v any) reply {
-	b, err := json.Marshal(v)
-	if err != nil {
-		panic(fmt.Sprintf("cephtest: encoding a reply: %v", err))
-	}
-	return reply{out: append([]byte("\n"), b...)}
-}
-
-type obj = map[string]any
 
 // stamp formats a time as Ceph does.
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000000+0000") }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/kube/cached"
 )
 
 // informers turns the changes of a store into reconciles, through the controllers' own watches.
@@ -137,14 +136,10 @@ func (all *informers) cachedForm(v *version, like client.Object) (client.Object,
 	if v == nil {
 		return nil, nil
 	}
-	shared, err := v.as(reflect.TypeOf(like).Elem())
-	if err != nil || all.omits(shared) {
+	obj, err := v.as(reflect.TypeOf(like).Elem(), true)
+	if err != nil || all.omits(obj) {
 		return nil, err
 	}
-	shallow := reflect.New(reflect.TypeOf(like).Elem())
-	shallow.Elem().Set(reflect.ValueOf(shared).Elem())
-	obj := shallow.Interface().(client.Object)
-	cached.Strip(obj)
 	return obj, nil
 }
 

@@ -13,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kube/cached"
 )
 
 // objects is an immutable snapshot, by kind. A write creates a new snapshot that shares all
@@ -27,12 +29,16 @@ type version struct {
 	*unstructured.Unstructured
 	key    types.NamespacedName
 	labels labels.Set
-	// decoded holds it by Go type: tests read far more than they write.
-	decoded sync.Map
+	// decoded holds it by Go type: tests read far more than they write. stripped holds the same as the operator's cache would.
+	decoded, stripped sync.Map
 }
 
-// as returns the object as a Go type of the scheme, without a kind. The result is shared.
-func (v *version) as(t reflect.Type) (client.Object, error) {
+// as returns the object as a Go type of the scheme, without a kind. With strip, it lacks what the operator's cache omits.
+// The result is shared.
+func (v *version) as(t reflect.Type, strip bool) (client.Object, error) {
+	if strip {
+		return v.asStripped(t)
+	}
 	if o, ok := v.decoded.Load(t); ok {
 		return o.(client.Object), nil
 	}
@@ -44,6 +50,23 @@ func (v *version) as(t reflect.Type) (client.Object, error) {
 		return nil, err
 	}
 	v.decoded.Store(t, o)
+	return o, nil
+}
+
+func (v *version) asStripped(t reflect.Type) (client.Object, error) {
+	if o, ok := v.stripped.Load(t); ok {
+		return o.(client.Object), nil
+	}
+	whole, err := v.as(t, false)
+	if err != nil {
+		return nil, err
+	}
+
+	shallow := reflect.New(t)
+	shallow.Elem().Set(reflect.ValueOf(whole).Elem())
+	o := shallow.Interface().(client.Object)
+	cached.Strip(o)
+	v.stripped.Store(t, o)
 	return o, nil
 }
 

@@ -32,6 +32,8 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+
+	"github.com/castellan-storage/castellan/internal/kube/cached"
 )
 
 // epoch is the creation timestamp used by a store without a clock.
@@ -298,13 +300,17 @@ func plain(obj any) (map[string]any, error) {
 }
 
 // read writes a stored object into the caller's.
-func read(v *version, obj runtime.Object) error {
+func read(v *version, obj runtime.Object, strip bool) error {
 	switch obj.(type) {
 	case *unstructured.Unstructured, *metav1.PartialObjectMetadata:
-		return into(v.Unstructured, obj)
+		err := into(v.Unstructured, obj)
+		if strip {
+			cached.Strip(obj.(client.Object))
+		}
+		return err
 	}
 	kind := obj.GetObjectKind().GroupVersionKind()
-	o, err := v.as(reflect.TypeOf(obj).Elem())
+	o, err := v.as(reflect.TypeOf(obj).Elem(), strip)
 	if err != nil {
 		return err
 	}
@@ -315,14 +321,17 @@ func read(v *version, obj runtime.Object) error {
 
 // readList is read for lists. With shallow, the items share their memory with the store, as they would
 // with a cache. The lock must be held.
-func (s *Store) readList(gvk schema.GroupVersionKind, found []*version, list client.ObjectList, shallow bool) error {
+func (s *Store) readList(gvk schema.GroupVersionKind, found []*version, list client.ObjectList, shallow, strip bool) error {
 	switch list.(type) {
 	case *unstructured.UnstructuredList, *metav1.PartialObjectMetadataList:
 		var plain []any
 		for _, v := range found {
 			plain = append(plain, v.Object)
 		}
-		return intoList(gvk, plain, s.rv, list)
+		if err := intoList(gvk, plain, s.rv, list); err != nil || !strip {
+			return err
+		}
+		return stripItems(list)
 	}
 	items, err := meta.GetItemsPtr(list)
 	if err != nil {
@@ -333,7 +342,7 @@ func (s *Store) readList(gvk schema.GroupVersionKind, found []*version, list cli
 	slice.Set(reflect.MakeSlice(slice.Type(), len(found), len(found)))
 	for i, v := range found {
 		var o runtime.Object
-		if o, err = v.as(slice.Type().Elem()); err != nil {
+		if o, err = v.as(slice.Type().Elem(), strip); err != nil {
 			return err
 		}
 		if !shallow {
@@ -370,7 +379,9 @@ type storeClient struct {
 	lag int
 	// cache is where it reads, if it is not the store.
 	cache *Cache
-	fault func(verb, kind string, key types.NamespacedName) error
+	// strips is set by Stripped.
+	strips bool
+	fault  func(verb, kind string, key types.NamespacedName) error
 }
 
 // begin asks for faults and logs a write. The lock must be held.
@@ -432,7 +443,7 @@ func (c *storeClient) Get(_ context.Context, key client.ObjectKey, obj client.Ob
 	if v == nil {
 		return notFound(id)
 	}
-	return read(v, obj)
+	return read(v, obj, c.strips)
 }
 
 // List implements client.Reader. Field selectors know metadata.name and
@@ -466,7 +477,7 @@ func (c *storeClient) List(_ context.Context, list client.ObjectList, opts ...cl
 		}
 		items = append(items, u)
 	}
-	return c.s.readList(gvk, items, list, ptr.Deref(lo.UnsafeDisableDeepCopy, false))
+	return c.s.readList(gvk, items, list, ptr.Deref(lo.UnsafeDisableDeepCopy, false), c.strips)
 }
 
 func fieldsMatch(lo client.ListOptions, u *unstructured.Unstructured) (bool, error) {
@@ -607,7 +618,7 @@ func (s *Store) write(id ident, status bool, obj runtime.Object, next func(old *
 	if s.put(id, old, u) == nil || s.objects.get(id) == nil {
 		return into(u, obj)
 	}
-	return read(s.objects[id.gk].get(id.key), obj)
+	return read(s.objects[id.gk].get(id.key), obj, false)
 }
 
 // withStatus is an object with the status of another one. It has its parts in common

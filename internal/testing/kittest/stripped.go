@@ -11,7 +11,15 @@ import (
 )
 
 // Stripped returns a client whose reads lack the fields that the operator's cache omits.
-func Stripped(c client.Client) client.Client { return stripped{c} }
+func Stripped(c client.Client) client.Client {
+	// A Store strips each version of an object only once.
+	if inMemory, ok := c.(*storeClient); ok {
+		reader := *inMemory
+		reader.strips = true
+		return &reader
+	}
+	return stripped{c}
+}
 
 type stripped struct{ client.Client }
 
@@ -29,6 +37,10 @@ func (s stripped) List(ctx context.Context, list client.ObjectList, opts ...clie
 	if err := s.Client.List(ctx, list, opts...); err != nil {
 		return err
 	}
+	return stripItems(list)
+}
+
+func stripItems(list client.ObjectList) error {
 	return meta.EachListItem(list, func(item runtime.Object) error {
 		cached.Strip(item.(client.Object))
 		return nil

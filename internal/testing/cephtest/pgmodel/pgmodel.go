@@ -93,6 +93,14 @@ type Model struct {
 	ids   []string
 	// report is the result of PGs, or nil after a change.
 	report []PG
+	// futile is the latest Step if it has changed nothing, so that repeating it would not either. Otherwise it is nil.
+	futile *step
+}
+
+// step holds the arguments of Step.
+type step struct {
+	budget   int
+	recovery bool
 }
 
 // New creates a model without OSDs and pools.
@@ -112,7 +120,7 @@ func (m *Model) Sync(osds map[int]OSD, pools []Pool) {
 	}
 
 	old := m.osds
-	m.osds, m.report = osds, nil
+	m.osds, m.report, m.futile = osds, nil, nil
 	m.syncPools(pools)
 	from := make(map[int][]candidate, len(pools))
 	for _, p := range pools {
@@ -209,11 +217,17 @@ func (m *Model) syncPools(pools []Pool) {
 // Step advances time: it finishes peering, creates pending PGs, and completes up to budget copies.
 // With recovery off no data moves.
 func (m *Model) Step(budget int, recovery bool) {
-	m.report = nil
+	this := step{budget, recovery}
+	if m.futile != nil && *m.futile == this {
+		return
+	}
+
+	m.report, m.futile = nil, &this
 	stored := m.Stored()
 	for _, id := range m.ids {
 		p := m.pgs[id]
 		pool := m.pools[p.pool]
+		before := p.progress()
 		switch {
 		case !p.created:
 			if len(p.up) > 0 {
@@ -232,7 +246,28 @@ func (m *Model) Step(budget int, recovery bool) {
 			}
 		}
 		p.acting = m.chooseActing(p, pool)
+		if p.progress() != before {
+			m.futile = nil
+		}
 	}
+}
+
+// progress is all that one Step hands on to the next. The sets of OSDs are hashed.
+type progress struct {
+	created, peering, fromLog bool
+	have, acting              uint64
+	stale                     int
+}
+
+func (p *pg) progress() progress {
+	now := progress{created: p.created, peering: p.peering, fromLog: p.fromLog, stale: len(p.stale)}
+	for o := range p.have {
+		now.have += hash(uint64(o))
+	}
+	for _, o := range p.acting {
+		now.acting = hash(now.acting + uint64(o))
+	}
+	return now
 }
 
 // Stored returns how many bytes of copies each OSD holds.
