@@ -51,7 +51,7 @@ func TestOSDWithoutStatisticsHasNoKnownSize(t *testing.T) {
 	model.Usage.Nodes[1] = cephosd.NodeUsage{ID: 1}
 
 	movingToOSD1 := pg.PG{ID: "1.0", Acting: []int{0, 2, 3}, Up: []int{1, 2, 3}, Objects: pg.Objects{Bytes: 1 << 30}}
-	if got := model.Overfilled([]int{0}, []pg.PG{movingToOSD1}); got != "" {
+	if got := model.Overfilled([]int{0}, []pg.PG{movingToOSD1}, unknownPGs); got != "" {
 		t.Errorf("Overfilled = %q, want no verdict on an OSD of unknown size", got)
 	}
 

@@ -87,13 +87,15 @@ func (c Model) FitsBelowNearfull(leaving []int) *cephv1.Problem {
 // Fits, it knows where CRUSH puts each PG, but only once the leaving OSDs are out. It needs only the model's Map and Usage.
 //
 // remapped holds the cluster's remapped PGs. A PG's Acting OSDs hold it now, and its Up OSDs will hold it after the backfill.
-func (c Model) Overfilled(leaving []int, remapped []pg.PG) string {
+// pgsOf returns the PGs of an OSD, or none if they are not known. It is asked only about an OSD that may get too full.
+func (c Model) Overfilled(leaving []int, remapped []pg.PG, pgsOf func(osd int) []pg.PG) string {
 	c = c.indexed()
 	isLeaving := func(id int) bool { return slices.Contains(leaving, id) }
 
 	// Drains that each fit can overfill an OSD together, so the PGs of every OSD that is out count. A backfill that is under
 	// way counts in full, although a part of it is in the OSD's usage already.
 	incomingKiB := map[int]int64{}
+	surelyIncomingKiB := map[int]int64{}
 	getsDrainedData := map[int]bool{}
 	for _, group := range remapped {
 		// A PG that is undersized may have lost its copy on a leaving OSD while that OSD was down.
@@ -107,23 +109,42 @@ func (c Model) Overfilled(leaving []int, remapped []pg.PG) string {
 				continue
 			}
 			getsDrainedData[id] = getsDrainedData[id] || (inThisDrain && c.CopyKiB(group) > 0)
+			incomingKiB[id] += c.CopyKiB(group)
 
-			// An undersized PG may be going to an OSD that has just returned, and still has most of its data. So only a PG with
-			// all its copies is counted in advance. The data of any other PG shows in the OSD's usage as it arrives.
+			// An undersized PG may be going to an OSD that has just returned, and still has most of its data.
 			if !group.Has("undersized") {
-				incomingKiB[id] += c.CopyKiB(group)
+				surelyIncomingKiB[id] += c.CopyKiB(group)
 			}
 		}
 	}
 
 	// Only an OSD that gets data from this drain is reported, because stopping the drain would not help any other.
 	for _, osd := range c.Usage.Nodes {
-		usage := float64(osd.KBUsed+incomingKiB[osd.ID]) / float64(max(osd.KB, 1))
-		if getsDrainedData[osd.ID] && osd.KB > 0 && usage > c.drainLimit() {
+		usageWith := func(moreKiB int64) float64 { return float64(osd.KBUsed+moreKiB) / float64(osd.KB) }
+		atMost := usageWith(incomingKiB[osd.ID])
+		if !getsDrainedData[osd.ID] || osd.KB == 0 || atMost <= c.drainLimit() {
+			continue
+		}
+
+		// The PGs that CRUSH assigns to the OSD tell how much it still lacks, whichever operation or outage has moved them. Their
+		// sizes leave out compression and overhead, so they decide only between the two bounds.
+		lackingKiB := c.assignedKiB(osd.ID, pgsOf(osd.ID)) - osd.KBUsedData
+		usage := min(usageWith(max(lackingKiB, surelyIncomingKiB[osd.ID])), atMost)
+		if usage > c.drainLimit() {
 			return fmt.Sprintf("the drain would make %s %.0f%% full, above the nearfull ratio of %.0f%%", ceph.OSDName(osd.ID), 100*usage, 100*c.drainLimit())
 		}
 	}
 	return ""
+}
+
+// assignedKiB returns how much of some PGs an OSD holds once all backfills have ended.
+func (c Model) assignedKiB(id int, pgs []pg.PG) (kib int64) {
+	for _, group := range pgs {
+		if slices.Contains(group.Up, id) {
+			kib += c.CopyKiB(group)
+		}
+	}
+	return kib
 }
 
 // CopyKiB returns how much of a PG one OSD holds: a whole copy of a replicated PG, or one of the k data shards of an

@@ -211,6 +211,8 @@ func TestHeld(t *testing.T) {
 	}
 }
 
+func unknownPGs(int) []pg.PG { return nil }
+
 // osd.0 drains, and its PGs go to osd.1, which is 70% full. osd.2 is past the nearfull ratio already. Pool 1 is replicated,
 // and pool 2 is erasure-coded with two data shards. A PG's ID begins with that of its pool.
 func TestOverfilled(t *testing.T) {
@@ -229,7 +231,7 @@ func TestOverfilled(t *testing.T) {
 		"two PGs go to one OSD":                  {pgs: []pg.PG{moving("1.0", 10), moving("1.1", 10)}, want: "osd.1 90% full"},
 		"a shard is a part of its PG":            {pgs: []pg.PG{moving("2.0", 20)}},
 	} {
-		if got := model.Overfilled([]int{0}, test.pgs); !isRefusal(got, test.want) {
+		if got := model.Overfilled([]int{0}, test.pgs, unknownPGs); !isRefusal(got, test.want) {
 			t.Errorf("%s: Overfilled = %q, want %q", name, got, test.want)
 		}
 	}
@@ -252,7 +254,7 @@ func TestOverfilledByTwoDrains(t *testing.T) {
 		"the other drain overfills another OSD": {other: moving(1, 3, 20)},
 		"the other backfill is no drain":        {other: moving(4, 2, 10)},
 	} {
-		got := model.Overfilled([]int{0}, []pg.PG{moving(0, 2, 10), test.other})
+		got := model.Overfilled([]int{0}, []pg.PG{moving(0, 2, 10), test.other}, unknownPGs)
 		if !isRefusal(got, test.want) {
 			t.Errorf("%s: Overfilled = %q, want %q", name, got, test.want)
 		}
@@ -267,13 +269,45 @@ func TestReturningOSDDoesNotEndADrain(t *testing.T) {
 	}
 
 	withRoom := hostsOf(3, []int64{70}, []int64{70}, []int64{70}, []int64{10})
-	if got := withRoom.Overfilled([]int{0}, []pg.PG{backfill}); got != "" {
+	if got := withRoom.Overfilled([]int{0}, []pg.PG{backfill}, unknownPGs); got != "" {
 		t.Errorf("Overfilled = %q, want nothing while osd.1 is below the nearfull ratio", got)
 	}
 
 	filled := hostsOf(3, []int64{70}, []int64{86}, []int64{70}, []int64{10})
-	if got := filled.Overfilled([]int{0}, []pg.PG{backfill}); !strings.Contains(got, "osd.1 86% full") {
+	if got := filled.Overfilled([]int{0}, []pg.PG{backfill}, unknownPGs); !strings.Contains(got, "osd.1 86% full") {
 		t.Errorf("Overfilled = %q, want it to name osd.1 once that is past the nearfull ratio", got)
+	}
+}
+
+// osd.0 drains while the cluster recovers from an outage. osd.1 is 70% full, and gets an undersized PG of 20 GiB.
+func TestDrainDuringARecoveryCountsTheAssignedPGs(t *testing.T) {
+	model := hostsOf(3, []int64{70}, []int64{70}, []int64{70}, []int64{10})
+	backfill := pg.PG{
+		ID: "1.0", State: "active+undersized+degraded+remapped+backfill_wait",
+		Acting: []int{0, 2}, Up: []int{1, 2, 3}, Objects: pg.Objects{Bytes: 20 << 30},
+	}
+	held := func(gib int64, up ...int) pg.PG {
+		return pg.PG{ID: "1.1", Acting: []int{1, 2, 3}, Up: up, Objects: pg.Objects{Bytes: gib << 30}}
+	}
+
+	for name, test := range map[string]struct {
+		other pg.PG
+		want  string
+	}{
+		"osd.1 lacks the PG":                  {other: held(70, 1, 2, 3), want: "osd.1 90% full"},
+		"osd.1 has an outdated copy":          {other: held(50, 1, 2, 3)},
+		"osd.1 gives its other PG away":       {other: held(70, 4, 2, 3)},
+		"the other PG of osd.1 is compressed": {other: held(140, 1, 2, 3), want: "osd.1 90% full"},
+	} {
+		got := model.Overfilled([]int{0}, []pg.PG{backfill}, func(id int) []pg.PG {
+			if id != 1 {
+				t.Errorf("%s: the PGs of osd.%d are read, which cannot get too full", name, id)
+			}
+			return []pg.PG{backfill, test.other}
+		})
+		if !isRefusal(got, test.want) {
+			t.Errorf("%s: Overfilled = %q, want %q", name, got, test.want)
+		}
 	}
 }
 

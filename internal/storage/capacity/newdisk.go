@@ -198,12 +198,7 @@ func (c Model) WeightFactor(id int, df status.DF, own, remapped []pg.PG) float64
 	}
 
 	// The new OSD is being filled, so its usage says nothing yet.
-	dataKiB[id] = 0
-	for _, group := range own {
-		if slices.Contains(group.Up, id) {
-			dataKiB[id] += c.CopyKiB(group)
-		}
-	}
+	dataKiB[id] = c.assignedKiB(id, own)
 
 	usageOf := func(id int) float64 {
 		osd := c.osds[id].usage

@@ -98,11 +98,12 @@ func (v *View) Overfilled(ctx context.Context, ids []int) string {
 	if err != nil || len(pgs) == 0 {
 		return ""
 	}
-	usage, err := cephosd.New(v.Cluster.Ceph).DF(ctx)
-	if err != nil {
-		return ""
-	}
-	return capacity.Model{Map: v.OSDMap, Usage: usage}.Overfilled(ids, pgs)
+
+	usage, _ := cephosd.New(v.Cluster.Ceph).DF(ctx) // without it, no OSD is named
+	return capacity.Model{Map: v.OSDMap, Usage: usage}.Overfilled(ids, pgs, func(id int) []pg.PG {
+		own, _ := pg.New(v.Cluster.Ceph).OnOSD(ctx, id)
+		return own
+	})
 }
 
 // QueueReason returns why the OSDs with the given ids must not be marked out yet, or "". mine is the saved
