@@ -64,7 +64,7 @@ var isSummary = ofType(names.ConditionReady, names.ConditionDegraded)
 
 // onlyDown lists the reasons that say that a daemon is down, but not why. Its pod, its log and its node say that.
 var onlyDown = []string{
-	"OSDDown", "MonOutOfQuorum", "NoQuorum", diagnose.ReasonPodNotRunning, rollout.ReasonNotRecovered, rollout.ReasonDown, rollout.ReasonCordoned,
+	"OSDDown", "OldOSDsDown", "MonOutOfQuorum", "NoQuorum", diagnose.ReasonPodNotRunning, rollout.ReasonNotRecovered, rollout.ReasonDown, rollout.ReasonCordoned,
 }
 
 // hasCause reports whether the operator has established the cause of a problem, and knows what a person must do. A closed
@@ -210,7 +210,7 @@ func (q *inquiry) explainReport(cl *cephv1.CephCluster, r cephv1.Problem) *Findi
 		f.needs(q.downDaemons(namespace, r.Type)...)
 	case r.Type == names.ConditionMgrUnschedulable:
 		f.needs(q.downDaemons(namespace, "mgr")...)
-	case r.Type == names.ConditionOSDsUp:
+	case r.Type == names.ConditionOSDsUp, r.Reason == "OldOSDsDown":
 		f.needs(q.downDaemons(namespace, "osd")...)
 	case r.Type == names.ComponentDisruption:
 		f.needs(q.causesOfClosedBudget(namespace, r, f.State)...)
