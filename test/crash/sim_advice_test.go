@@ -2,17 +2,21 @@ package crash
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/ceph"
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -22,20 +26,65 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/follow"
 )
 
-// This file has the user who follows the advice of status at the end of a history.
+// This file has the user who follows the advice of status at the end of a history. That user does nothing unasked.
+//
+// Many steps have a condition, such as "if the disk has failed". The user knows the simulated world, and takes the first step whose
+// condition holds there. The reason and the commands of a cause choose the action, and its text never does.
 
 const (
 	reasonOSDMoveHeld   = "MoveHeld"
 	reasonMonMoveFailed = "MonMoveFailed"
 )
 
-// user returns that user. The routine work goes on while the user waits.
+// user returns that user.
 func (s *simulation) user() *follow.User {
-	return &follow.User{
-		Client: s.client, Namespace: s.ns, Ceph: s.ceph, Now: s.operator.Now, Wait: s.workFor, Logf: s.logf,
-		Hands: s.hands(), Otherwise: s.withoutExcuse, Healthy: s.finished, Accepts: s.accepts,
-		Faults: 1 + len(s.cancellable()),
+	user := &follow.User{
+		Client: withVolumes{s.client, s.ns}, Namespace: s.ns, Ceph: s.ceph, Now: s.operator.Now, Wait: s.waitAndHeal, Logf: s.logf,
+		Healthy: s.finished, Accepts: s.accepts, Faults: s.faultsLeft(),
 	}
+
+	user.Otherwise = func(a follow.Advice) error {
+		hand := s.handFor(a.Finding)
+		if hand == nil {
+			s.logf("  no step applies, so the user waits")
+			return nil
+		}
+
+		// A spare disk from the shelf may be a further fault.
+		spares := s.swaps.count
+		err := hand(a)
+		user.Faults += s.swaps.count - spares
+		return err
+	}
+	return user
+}
+
+// withVolumes adds the PersistentVolumes of the daemons' PVCs, which the simulated nodes bind without creating an object.
+type withVolumes struct {
+	client.Client
+	namespace string
+}
+
+func (c withVolumes) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+	pv, isPV := obj.(*corev1.PersistentVolume)
+	pvc := client.ObjectKey{Namespace: c.namespace, Name: strings.TrimPrefix(key.Name, "pv-")}
+	if !isPV || c.Client.Get(ctx, pvc, &corev1.PersistentVolumeClaim{}) != nil {
+		return c.Client.Get(ctx, key, obj, opts...)
+	}
+	*pv = corev1.PersistentVolume{Name: key.Name, Status: corev1.PersistentVolumeStatus{Phase: corev1.VolumeBound}}
+	return nil
+}
+
+// faultsLeft counts what may need steps of its own.
+func (s *simulation) faultsLeft() int {
+	due := slices.DeleteFunc(s.osds(), func(o osd) bool { return !s.lostDisk(o) && len(spec.Requests(o.Annotations)) == 0 })
+	return 1 + len(due)
+}
+
+// waitAndHeal lets d pass. It first ends the faults that can end only once Ceph, or the OSD of a moved disk, runs.
+func (s *simulation) waitAndHeal(d time.Duration) error {
+	s.shrinkWidePool()
+	return errors.Join(s.returnDisk(), s.wait(d), s.idle())
 }
 
 // finished returns an error unless the cluster is healthy, and no request to replace or remove an OSD is left.
@@ -46,54 +95,176 @@ func (s *simulation) finished() error {
 	return s.healthy()
 }
 
-// accepts selects the causes that the user leaves alone.
+// accepts selects the causes that the user reads past.
 func (s *simulation) accepts(cause why.Finding) bool {
-	isSubject := func(id int) bool { return strings.HasPrefix(cause.Subject, ceph.OSDName(id)+" ") }
+	o, aboutOSD := s.subjectOf(cause)
 
 	switch {
 	case slices.Contains([]string{kit.ReasonHasDependents, "InvalidRetention", "EndOfLife"}, cause.Reason):
 		return true // finishDeletion and endClaims deal with the first two, and an old release is a shape of the cluster
-	case cause.Reason == follow.Diagnosed && slices.ContainsFunc(s.ceph.RunningOSDs(), isSubject):
+	case s.handFor(cause) != nil:
+		return false
+	case cause.Reason == follow.Diagnosed && aboutOSD && slices.Contains(s.ceph.RunningOSDs(), o.id):
 		return true // the fake Ceph's clock is ahead of the operator's here, so an OSD that has restarted seems to flap
 	case strings.HasPrefix(cause.Subject, "PersistentVolumeClaim "+appNamespace+"/"):
 		return true // no simulated controller binds the applications' PVCs
-	case s.git != nil:
-		return cause.Reason == loss.Reason || s.finished() == nil // endGit reverts the mistakes in Git, and has rules of its own
+	case s.git != nil && (cause.Reason == loss.Reason || s.finished() == nil):
+		return true // endGit reverts the mistakes in Git, and has rules of its own
+	case slices.ContainsFunc(commandsOf(cause), isConsent):
+		return true // the step itself says to wait for clean PGs and for the previous disk
 	}
 
-	// The warnings of a healthy cluster, such as an old release or a recent restart, are not the history's to end.
-	return cause.State == why.Warning && s.finished() == nil
+	// A warning such as a recent restart or a nearly full disk holds nothing up. If it does, the cluster does not get healthy.
+	return cause.State == why.Warning
 }
 
-// hands has the reasons for which a history may need a person. Each Hand records its excuse.
-func (s *simulation) hands() map[string]follow.Hand {
-	routine := func(follow.Advice) error { return s.workFor(0) }
-	return map[string]follow.Hand{
-		"AwaitingSwap":         routine,
-		reasonNewDiskAmbiguous: routine,
-		reasonDiskTooSmall:     routine,
-		reasonDiskCheckFailed:  routine,
-		reasonPrepareFailed:    routine,
+func commandsOf(cause why.Finding) []string { return follow.Advice{Finding: cause}.Commands() }
 
-		"DataAtRisk":               func(follow.Advice) error { return s.lowerMinSize() },
-		"OSDIDTaken":               s.runForgottenOSD,
-		reasonOSDMoveHeld:          s.deleteData,
-		"MonUnschedulable":         s.moveMon,
-		reasonMonMoveFailed:        s.moveMon,
-		rollout.ReasonNotRecovered: s.vouchForUpdate,
+func isConsent(command string) bool { return strings.HasSuffix(command, " --one-copy-fewer") }
+
+var (
+	osdInSubject = regexp.MustCompile(`^osd\.(\d+)\b`)
+	// osdCommand matches the verb and the first OSD of a command that makes or cancels a request.
+	osdCommand = regexp.MustCompile(`^kubectl castellan .*?\bosd (replace|remove|replace cancel|remove cancel) (\d+)`)
+	// endsOwnHold matches the commands that end what the user has begun: a stop, a maintenance, or a flag of Ceph.
+	endsOwnHold = regexp.MustCompile(`^kubectl castellan .*?\b(cluster start|node maintenance stop|ceph osd unset (noup|norecover))\b`)
+)
+
+func (s *simulation) findOSD(id string) (osd, bool) {
+	for _, o := range s.osds() {
+		if strconv.Itoa(o.id) == id {
+			return o, true
+		}
 	}
+	return osd{}, false
 }
 
-// withoutExcuse is the Hand for any other reason. The user withdraws the requests that may stay blocked, and makes room in a full
-// cluster. The operator must cope with everything else by itself.
-func (s *simulation) withoutExcuse(a follow.Advice) error {
+// subjectOf returns the OSD that a cause is about. A swapped disk is reported for the whole cluster, so its remedy tells.
+func (s *simulation) subjectOf(cause why.Finding) (osd, bool) {
+	if match := osdInSubject.FindStringSubmatch(cause.Subject); match != nil {
+		return s.findOSD(match[1])
+	}
+
+	cl, _ := s.getCluster(s.ctx)
+	for _, o := range s.osds() {
+		remedy := diskProblem(cl, o.id).Remedy
+		if len(remedy) > 0 && slices.Equal(remedy, cause.Steps) {
+			return o, true
+		}
+	}
+	return osd{}, false
+}
+
+// handFor returns what the user does about a cause, or nil if none of its steps applies.
+func (s *simulation) handFor(cause why.Finding) follow.Hand {
+	if len(cause.Steps) == 0 {
+		return nil
+	}
+	if hand := s.handForDisk(cause); hand != nil {
+		return hand
+	}
+	for _, command := range commandsOf(cause) {
+		if hand := s.handForCommand(command); hand != nil {
+			return hand
+		}
+	}
+
+	if cause.Reason == "HeldByFinalizer" && s.git != nil {
+		return func(follow.Advice) error { return s.recreateMonPVCs() }
+	}
+
+	// Each of these records its excuse. The operator must cope with everything else by itself.
+	hasCommand := len(commandsOf(cause)) > 0
+	stopsBackfill := strings.HasSuffix(cause.Subject, "FULL") && s.anyPG("toofull")
+	lacksRoom := stopsBackfill || cause.Reason == reasonOSDMoveHeld || cause.Reason == spec.InsufficientCapacity
 	switch {
-	case slices.ContainsFunc(s.cancellable(), s.mayStayBlocked):
-		return s.withdrawRequests()
-	case s.anyPG("toofull"):
-		return s.deleteData(a)
+	case cause.Reason == "DataAtRisk" && len(s.lostDisks()) > 1:
+		return s.lowerMinSize
+	case cause.Reason == "OSDIDTaken":
+		return s.runForgottenOSD
+	case (cause.Reason == "MonUnschedulable" || cause.Reason == reasonMonMoveFailed) && hasCommand:
+		return s.moveMon
+	case cause.Reason == rollout.ReasonNotRecovered && hasCommand:
+		return s.vouchForUpdate
+	case lacksRoom && s.mayDeleteData():
+		return s.deleteData
 	}
-	return errors.New("no excuse covers this step by a person")
+	return nil
+}
+
+// handForDisk returns the work on a disk that a cause asks for, or nil.
+func (s *simulation) handForDisk(cause why.Finding) follow.Hand {
+	o, found := s.subjectOf(cause)
+	if !found {
+		return nil
+	}
+	problem := cephv1.Problem{Reason: cause.Reason, Message: cause.Message, Remedy: cause.Steps}
+	node, inserted := s.newDiskOf(o)
+	_, asksForRequest := argumentOf(problem, "replace")
+
+	switch {
+	case cause.Reason == spec.AwaitingSwap && inserted == nil:
+		return func(follow.Advice) error { return s.swapAsAdvised(o) }
+	case inserted == nil, cause.Reason == reasonAwaitingRequest && asksForRequest:
+		return nil
+	case slices.Contains(newDiskReasons, cause.Reason), cause.Reason == spec.AwaitingSwap && s.looksDead(inserted):
+		return func(follow.Advice) error { return s.handleNewDisk(problem, o, node, inserted) }
+	}
+	return nil
+}
+
+// swapAsAdvised exchanges the disk that the status asks for.
+func (s *simulation) swapAsAdvised(o osd) error {
+	if !s.isOffered(o) {
+		return fmt.Errorf("rule harmless-advice: osd.%d runs, or its disk is not ready for the swap", o.id)
+	}
+	if err := s.swapDiskOf(o); err != nil {
+		return err
+	}
+
+	// The operator cannot tell this disk from the dead one, so it is right to ask for a blank disk again.
+	if _, inserted := s.newDiskOf(o); inserted != nil && s.looksDead(inserted) {
+		return errors.Join(s.wait(15*time.Minute), s.followDiskAdvice())
+	}
+	return nil
+}
+
+// handForCommand returns the Hand that runs a command, or nil if its condition does not hold, or if it only reads.
+func (s *simulation) handForCommand(command string) follow.Hand {
+	run := func(a follow.Advice) error { return a.Run(command) }
+	if endsOwnHold.MatchString(command) {
+		return run
+	}
+
+	match := osdCommand.FindStringSubmatch(command)
+	if match == nil {
+		return nil
+	}
+	o, found := s.findOSD(match[2])
+	switch {
+	case !found, strings.HasSuffix(command, " --accept-loss"):
+		return nil // no history loses a last copy
+	case isConsent(command) && !s.mayConsent(o):
+		return nil
+	case strings.HasSuffix(match[1], "cancel"):
+		if !s.mayStayBlocked(o) {
+			return nil
+		}
+		return func(a follow.Advice) error {
+			s.excused(requestWithdrawn)
+			s.cancelled[o.uuid] = true
+			return run(a)
+		}
+	case !s.lostDisk(o) && len(spec.Requests(o.Annotations)) == 0:
+		return nil // its disk works, and the user has never wanted it out
+	}
+
+	return func(a follow.Advice) error {
+		if a.Reason == reasonAwaitingRequest && s.swapSuffices(o) {
+			return fmt.Errorf("rule replacement-ends: the swap of osd.%d needs a command despite replaceSwappedDisks", o.id)
+		}
+		return run(a)
+	}
 }
 
 // mayStayBlocked reports whether an OSD's request may lack room for a drain, or is refused. The replacement of a lost disk, or one
@@ -103,23 +274,13 @@ func (s *simulation) mayStayBlocked(o osd) bool {
 	return !needsNoRoom || o.Annotations[names.ReplaceRefusedAnnotation] != ""
 }
 
-func (s *simulation) withdrawRequests() (err error) {
-	for _, o := range s.cancellable() {
-		if s.mayStayBlocked(o) {
-			s.excused(requestWithdrawn)
-			err = errors.Join(err, s.cancel(o))
-		}
-	}
-	return err
+// mayDeleteData reports whether the cluster may be too full. The replacement of a disk must not need room.
+func (s *simulation) mayDeleteData() bool {
+	replacing := func(o osd) bool { return s.lostDisk(o) || o.mayLoseACopy() || spec.Replacing(o.Annotations) }
+	return s.shape.has(wellFilled) && !slices.ContainsFunc(s.osds(), replacing) && !s.excuses[dataDeleted]
 }
 
-// deleteData makes room in a cluster that is too full. The replacement of a disk must not need that.
 func (s *simulation) deleteData(follow.Advice) error {
-	replacing := func(o osd) bool { return s.lostDisk(o) || o.mayLoseACopy() || spec.Replacing(o.Annotations) }
-	if !s.shape.has(wellFilled) || slices.ContainsFunc(s.osds(), replacing) {
-		return errors.New("only a well filled cluster without a replacement may need its data deleted")
-	}
-
 	s.logf("delete half of the data, as advised")
 	s.excused(dataDeleted)
 	s.volumeBytes /= 2

@@ -166,27 +166,39 @@ func (s *simulation) followDiskAdvice() error {
 	}
 
 	for _, o := range s.osds() {
-		node := spec.HostOf(o.Deployment)
-		disks := s.sim.Disks(node)
-		i := slices.IndexFunc(disks, func(d *sim.Disk) bool { return d.Port == s.swaps.ports[o.id] })
-		if i < 0 || !s.pulledDisks[o.uuid] || s.deadNodes[node] {
+		node, disk := s.newDiskOf(o)
+		if disk == nil || s.deadNodes[node] {
 			continue
 		}
 
-		// Without a serial number of its own, a disk that cannot be read looks like the dead one, and is swapped like it.
 		problem := diskProblem(cl, o.id)
-		looksDead := problem.Reason == "" || problem.Reason == "AwaitingSwap"
-		if looksDead && s.shape.hasAnonymousDisks() && disks[i].ReadError != "" {
-			problem = cephv1.Problem{Reason: reasonNewDiskAmbiguous, Message: "it cannot be read"}
+		if (problem.Reason == "" || problem.Reason == spec.AwaitingSwap) && s.looksDead(disk) {
+			problem = cephv1.Problem{Reason: spec.AwaitingSwap, Message: "it cannot be read"}
 		}
 		if problem.String() == s.swaps.followed[o.id] {
 			continue
 		}
 
 		s.swaps.followed[o.id] = problem.String()
-		err = errors.Join(err, s.handleNewDisk(problem, o, node, disks[i]))
+		err = errors.Join(err, s.handleNewDisk(problem, o, node, disk))
 	}
 	return err
+}
+
+// newDiskOf returns the disk from the shelf that has taken the place of an OSD's disk, or nil.
+func (s *simulation) newDiskOf(o osd) (node string, disk *sim.Disk) {
+	node = spec.HostOf(o.Deployment)
+	disks := s.sim.Disks(node)
+	i := slices.IndexFunc(disks, func(d *sim.Disk) bool { return d.Port == s.swaps.ports[o.id] })
+	if i < 0 || !s.pulledDisks[o.uuid] {
+		return node, nil
+	}
+	return node, disks[i]
+}
+
+// looksDead reports whether a new disk cannot be told from the dead one: it cannot be read, and has no serial number of its own.
+func (s *simulation) looksDead(disk *sim.Disk) bool {
+	return s.shape.hasAnonymousDisks() && disk.ReadError != ""
 }
 
 func (s shape) hasAnonymousDisks() bool { return s.has(noSerials) || s.has(slotSerials) }
@@ -199,6 +211,8 @@ const (
 	reasonDiskCheckFailed  = "DiskCheckFailed"
 	reasonPrepareFailed    = "PrepareFailed"
 )
+
+var newDiskReasons = []string{reasonAwaitingRequest, reasonNewDiskAmbiguous, reasonDiskTooSmall, reasonDiskCheckFailed, reasonPrepareFailed}
 
 // diskProblem returns what the status says about an OSD's disk, which may be nothing.
 func diskProblem(cl *cephv1.CephCluster, id int) cephv1.Problem {
@@ -245,7 +259,9 @@ func (s *simulation) handleNewDisk(problem cephv1.Problem, o osd, node string, d
 	case (questioned || failed) && disk.PartTable+disk.FSType != "":
 		s.logf("find the new disk of osd.%d and wipe it, as advised", o.id)
 		return s.sim.Wipe(node, disk.Path)
-	case problem.Reason == reasonDiskTooSmall, questioned && disk.ReadError != "", failed && disk.ReadError+disk.WriteError != "":
+	case problem.Reason == reasonDiskTooSmall, problem.Reason == spec.AwaitingSwap && s.looksDead(disk):
+		return s.insertBetterDisk(problem, o, node, disk)
+	case questioned && disk.ReadError != "", failed && disk.ReadError+disk.WriteError != "":
 		return s.insertBetterDisk(problem, o, node, disk)
 
 	// The new disk may have another path than the old one had, so the status asks whether it is meant.

@@ -352,48 +352,45 @@ func (s *simulation) cancel(o osd) error {
 	return s.client.Update(s.ctx, d)
 }
 
-// replaceDeadDisk requests the replacement of each lost disk, unless swapping it is enough.
-func (s *simulation) replaceDeadDisk() error {
-	for _, o := range s.osds() {
-		if !s.lostDisk(o) {
-			continue
-		}
-		// An automatic removal would get ahead of the replacement.
-		err := s.editCluster(s.ctx, func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = false })
-		if !s.swapSuffices(o) {
-			err = errors.Join(err, s.request(o, spec.Replace))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // swap exchanges every disk that the operator says may be pulled. With replaceSwappedDisks, it also exchanges dead disks unasked.
 // It then follows the advice about the new disks.
 func (s *simulation) swap(int) error {
 	for _, o := range s.osds() {
-		offered := o.Annotations[names.ReadyForSwapAnnotation] != "" && !slices.Contains(s.ceph.RunningOSDs(), o.id)
 		unasked := s.shape.has(swapIsRequest) && s.deadDisks[o.uuid] && o.Annotations[names.RemoveAnnotation] == ""
-		node, disk := s.sim.DiskOfOSD(o.uuid)
-		if disk == nil || !offered && (!unasked || o.uuid == s.swaps.damaged) {
+		if !s.isOffered(o) && (!unasked || o.uuid == s.swaps.damaged) {
 			continue
 		}
-
-		// A disk that has died right after a move has never run on its new node. The status therefore names the old slot.
-		if home := s.movedDisk; home != nil && node == home.to && node != spec.HostOf(o.Deployment) {
-			s.movedDisk = nil
-			if err := s.carry(o, home.node, home.name); err != nil {
-				return err
-			}
-			node = home.node
+		if err := s.swapDiskOf(o); err != nil {
+			return err
 		}
-
-		s.swapDisk(o, node, disk)
-		s.pulledDisks[o.uuid] = true
 	}
 	return s.followDiskAdvice()
+}
+
+// isOffered reports whether the disk of an OSD may be pulled.
+func (s *simulation) isOffered(o osd) bool {
+	return o.Annotations[names.ReadyForSwapAnnotation] != "" && !slices.Contains(s.ceph.RunningOSDs(), o.id)
+}
+
+// swapDiskOf exchanges the disk of an OSD, unless it is pulled already.
+func (s *simulation) swapDiskOf(o osd) error {
+	node, disk := s.sim.DiskOfOSD(o.uuid)
+	if disk == nil {
+		return nil
+	}
+
+	// A disk that has died right after a move has never run on its new node. The status therefore names the old slot.
+	if home := s.movedDisk; home != nil && node == home.to && node != spec.HostOf(o.Deployment) {
+		s.movedDisk = nil
+		if err := s.carry(o, home.node, home.name); err != nil {
+			return err
+		}
+		node = home.node
+	}
+
+	s.swapDisk(o, node, disk)
+	s.pulledDisks[o.uuid] = true
+	return nil
 }
 
 // deleteResource deletes the pool or the CephCluster by mistake. The pool's volume blocks both.

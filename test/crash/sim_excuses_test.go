@@ -7,7 +7,7 @@ import (
 )
 
 // An excuse is a reason for which a rule accepts a wait, or a step by a person. The empty one means that there is none.
-// The table in docs/development/simulation.md says why a user would agree with each, and how often it applies.
+// The table in docs/development/simulation.md says when each applies.
 type excuse string
 
 // allExcuses is in the order of that table.

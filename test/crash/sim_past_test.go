@@ -228,6 +228,28 @@ var pastFailures = map[string]history{
 		{"edit", 58, 2}, {"evict", 32, 4}, {"power off", 19, 0}, {"Ceph errors", 51, 0}, {"confirm cleanup", 47, 1},
 		{"mon volumes", 33, 8},
 	}},
+	"three drains begin while Ceph recovers from an outage": {
+		shape{5, "encrypted PVCs, zones, portable, mixed domains, no budgets, host network, Ceph 19, well filled", "erasure coded"}, 0, 213, []event{
+			{"leftovers", 21, 0}, {"container statuses", 0, 0}, {"slow down", 29, 0}, {"edit", 31, 2}, {"Ceph errors", 25, 4},
+			{"second operator", 51, 8}, {"mon volumes", 53, 0}, {"slow down", 20, 0}, {"power off", 25, 4}, {"Ceph errors", 3, 0},
+			{"crash", 35, 8}, {"second operator", 35, 8}, {"slow down", 25, 2}, {"slow mgr", 16, 4}, {"restore etcd", 7, 0},
+			{"break", 31, 4}, {"slow starts", 54, 0}, {"dead disk", 4, 1}, {"slow down", 45, 4}, {"Ceph errors", 32, 8},
+			{"wait", 38, 8}, {"slow mgr", 47, 1}, {"maintenance", 6, 4}, {"slow mgr", 56, 1}, {"break", 32, 4},
+			{"crash", 32, 4}, {"mon volumes", 26, 8}, {"maintenance", 4, 0}, {"slow mgr", 14, 0}, {"slow starts", 37, 4},
+			{"break", 51, 8}, {"mon volumes", 49, 4}, {"replace", 58, 0}, {"maintenance", 3, 1}, {"cordon", 52, 4},
+			{"slow starts", 41, 4}, {"replace", 19, 2}, {"power off", 10, 1}, {"Ceph errors", 11, 0}, {"power off", 17, 2},
+			{"wrong disk", 18, 1}, {"slow starts", 47, 1}, {"second operator", 56, 1}, {"second operator", 32, 0}, {"put back", 50, 4},
+			{"restore etcd", 40, 8}, {"replace", 4, 1}, {"Ceph errors", 49, 0}, {"edit", 55, 4}, {"swap", 37, 2},
+			{"power off", 38, 0}, {"mon volumes", 3, 1}, {"expect progress", 0, 0},
+		},
+	},
+	"a dead OSD keeps an upgrade from being completed": {shape{4, "PVCs, zones, portable, host network, Ceph 19", "erasure coded"}, 20, 147, []event{
+		{"container statuses", 0, 0}, {"cordon", 49, 0}, {"slow starts", 49, 0}, {"weekend", 59, 0}, {"replace", 37, 0},
+		{"part way", 45, 0}, {"dead disk", 50, 0}, {"drain", 41, 0}, {"expect progress", 41, 0}, {"uncordon", 32, 0},
+		{"drain", 22, 0}, {"part way", 30, 0}, {"API errors", 22, 0}, {"expect progress", 25, 0}, {"boot", 54, 0},
+		{"drain in turn", 34, 0}, {"upgrade", 15, 0}, {"part way", 3, 0}, {"API errors", 20, 0}, {"expect progress", 34, 0},
+		{"boot", 17, 0},
+	}},
 	// The next two are written by hand, so that CI plays every one of gitKinds.
 	"every kind is renamed and pruned, and reverted in time": {shape{3, "raw, one disk", "size 3"}, 20, 1, []event{
 		{"start Git", 0, 0}, {"Git rename", 0, 0}, {"Git rename", 9, 0}, {"Git rename", 2, 0}, {"Git rename", 19, 0}, {"Git rename", 13, 0},

@@ -695,56 +695,22 @@ func (s *simulation) idle() error {
 	return nil
 }
 
-// converge ends all faults, and expects a healthy cluster whose status says so. The user first finishes the routine work, and then
-// follows the advice of status for whatever is left. See sim_advice_test.go.
+// converge ends the faults and the mistaken edits, and expects a healthy cluster whose status says so. Every request, consent,
+// command and new disk must come from a step that status prints. See sim_advice_test.go.
 func (s *simulation) converge() error {
 	s.logf("the faults end")
 	s.putBack()
 	s.endRequestErrors()
-	err := errors.Join(
-		s.endLastingFaults(),
-		s.start(),
-		s.annotate(s.ctx, names.NodeMaintenanceAnnotation, ""),
-		s.happen("revert", 0),
-		s.idle(),
-	)
-	if err != nil {
+	s.startAt = 0
+	s.sim.ReportContainers() // as every kubelet does, and the advice about a pod depends on it
+	if err := errors.Join(s.endLastingFaults(), s.revert(0)); err != nil {
 		return err
-	}
-
-	var unhealthy error
-	for _, pause := range []time.Duration{0, 0, time.Minute, 15 * time.Minute, 0, time.Hour} {
-		if err := s.workFor(pause); err != nil {
-			return err
-		}
-		if unhealthy = s.healthy(); unhealthy == nil {
-			break
-		}
-	}
-	if cl, _ := s.getCluster(s.ctx); unhealthy != nil && !namesBlocker(cl) {
-		return fmt.Errorf("rule reported-waits: the status names no blocker, but %w", unhealthy)
 	}
 
 	if _, err := s.user().Follow(s.ctx); err != nil {
 		return fmt.Errorf("rule end-state: %w\n%s", err, s.conditions())
 	}
-	return nil
-}
-
-// workFor takes the routine steps, and lets d pass. The user thereby finishes the work on disks that the history has begun.
-func (s *simulation) workFor(d time.Duration) error {
-	s.shrinkWidePool()
-	return errors.Join(s.happen("speed up", 0), s.returnDisk(), s.replaceDeadDisk(), s.consentAgain(), s.happen("swap", 0), s.wait(d), s.idle())
-}
-
-// namesBlocker reports whether the status says what the cluster waits for.
-func namesBlocker(cl *cephv1.CephCluster) bool {
-	waits := func(r cephv1.OSDReplacement) bool { return r.WaitingFor != "" }
-	moveIsHeld := slices.ContainsFunc(cl.Status.Problems, func(p cephv1.Problem) bool { return p.Reason == reasonOSDMoveHeld || p.Reason == reasonMonMoveFailed })
-	if moveIsHeld {
-		return true
-	}
-	return len(cl.Status.BlockedBy) > 0 || cl.Status.CephStorage != nil && slices.ContainsFunc(cl.Status.CephStorage.Replacements, waits)
+	return s.restoreMinSize()
 }
 
 // conditions lists the bad conditions of all resources, and the pods that are not ready.

@@ -278,6 +278,9 @@ func simulate(t *testing.T, seed int, found *findings) {
 		played = h.run(t)
 	}()
 	if played.err == nil {
+		if os.Getenv("EFFECTS") != "" {
+			t.Log(played.log)
+		}
 		if len(played.waits) > 0 {
 			t.Logf("a wait: %v\nto replay: make simulate SEED=%d", played.waits[0], seed)
 		}

@@ -1,7 +1,6 @@
 package crash
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+	"github.com/castellan-storage/castellan/test/lib/follow"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
@@ -27,6 +27,8 @@ type people struct {
 	// wrongDisk is the disk that was pulled by mistake from the node wrongNode, or nil.
 	wrongDisk *sim.Disk
 	wrongNode string
+	// poolsBefore holds the pools as they were before lowerMinSize, or nil.
+	poolsBefore []cephosd.Pool
 	// emptied holds the ids of the OSDs that the operator has marked out while they ran, or was allowed to stop.
 	emptied map[int]bool
 	// filledByOthers is true while a fault or the clients may be why an OSD is nearfull.
@@ -112,18 +114,20 @@ func (s *simulation) awaitsConsent(o osd) bool {
 	return advised
 }
 
-// consentAgain gives the consent for one disk, as a user does who is present and has waited for the previous disk.
+// consentAgain gives the consent for one disk whose status asks for it.
 func (s *simulation) consentAgain() error {
-	if slices.ContainsFunc(s.osds(), osd.mayLoseACopy) {
-		return nil
-	}
-	clean := len(s.pgStates()) == 1 && s.pgStates()["active+clean"] > 0
 	for _, o := range s.osds() {
-		if (clean || s.lostDisk(o)) && s.awaitsConsent(o) {
+		if s.mayConsent(o) && s.awaitsConsent(o) {
 			return s.consent(o)
 		}
 	}
 	return nil
+}
+
+// mayConsent reports whether it is the time for a consent: the previous disk is done, and all PGs are clean unless the disk is lost.
+func (s *simulation) mayConsent(o osd) bool {
+	clean := len(s.pgStates()) == 1 && s.pgStates()["active+clean"] > 0
+	return !slices.ContainsFunc(s.osds(), osd.mayLoseACopy) && (clean || s.lostDisk(o))
 }
 
 // consent adds the consent to run with one copy fewer to an OSD's request.
@@ -150,30 +154,41 @@ func (s *simulation) mayStayStopped(id int) bool {
 	return drained || current.UUID != o.uuid || consented && s.operator.Now().Sub(since) < 2*cephv1.DefaultOSDMaintenanceTimeout
 }
 
-// lowerMinSize follows the advice for two lost disks in pools of size 3, and replaces them.
-func (s *simulation) lowerMinSize() error {
-	lost := slices.DeleteFunc(s.osds(), func(o osd) bool { return !s.lostDisk(o) })
-	m, err := cephosd.New(s.ceph).Dump(s.ctx)
-	if err != nil || len(lost) < 2 {
-		return cmp.Or(err, errors.New("only two lost disks excuse a lower min_size"))
-	}
+func (s *simulation) lostDisks() []osd {
+	return slices.DeleteFunc(s.osds(), func(o osd) bool { return !s.lostDisk(o) })
+}
 
-	setMinSize := func(size func(cephosd.Pool) int) (err error) {
-		for _, p := range m.Pools {
-			err = errors.Join(err, ceph.Discard(s.ceph.Mon(s.ctx, ceph.Cmd("osd pool set", "pool", p.Name, "var", "min_size", "val", fmt.Sprint(size(p))))))
-		}
-		return err
+// lowerMinSize follows the advice for two lost disks in pools of size 3.
+func (s *simulation) lowerMinSize(follow.Advice) error {
+	m, err := cephosd.New(s.ceph).Dump(s.ctx)
+	if s.people.poolsBefore == nil {
+		s.people.poolsBefore = m.Pools
 	}
 
 	s.logf("lower the min_size, as advised")
 	s.excused(minSizeLowered)
-	err = errors.Join(setMinSize(func(cephosd.Pool) int { return 1 }), s.wait(2*time.Minute))
-	for range lost {
-		err = errors.Join(err, s.replaceDeadDisk(), s.wait(10*time.Minute), s.swap(0), s.wait(2*time.Minute), s.idle())
+	for _, p := range m.Pools {
+		err = errors.Join(err, s.setMinSize(p.Name, 1))
 	}
+	return err
+}
+
+// restoreMinSize undoes lowerMinSize in the healthy cluster.
+func (s *simulation) restoreMinSize() (err error) {
+	if s.people.poolsBefore == nil {
+		return nil
+	}
+	for _, p := range s.people.poolsBefore {
+		err = errors.Join(err, s.setMinSize(p.Name, p.MinSize))
+	}
+	s.people.poolsBefore = nil
 
 	// No watch reports a pool's min_size, so its warning about a single copy ends only with the pool's next resync.
-	return errors.Join(err, setMinSize(func(p cephosd.Pool) int { return p.MinSize }), s.wait(poolResync))
+	return errors.Join(err, s.wait(poolResync))
+}
+
+func (s *simulation) setMinSize(pool string, size int) error {
+	return ceph.Discard(s.ceph.Mon(s.ctx, ceph.Cmd("osd pool set", "pool", pool, "var", "min_size", "val", fmt.Sprint(size))))
 }
 
 // checkPeople is a part of each round. It notes the consents, and checks the rule below-nearfull.
