@@ -112,14 +112,18 @@ func (m *member) difference() (difference, error) {
 	diff.unapplied = toApply.GetAnnotations()[names.AppliedHashAnnotation] != m.Live.Annotations[names.AppliedHashAnnotation]
 
 	// In the generation that the operator itself wrote, any difference is the work of admission and not drift.
-	admitted := m.Live.Annotations[names.AdmittedGenerationAnnotation] == strconv.FormatInt(m.Live.Generation, 10)
-	if diff.unapplied || admitted {
+	if diff.unapplied || m.asWritten() {
 		return diff, nil
 	}
 
 	field, err := kube.Changes(scheme.Scheme, m.Live, toApply)
 	diff.drifted = field != ""
 	return diff, err
+}
+
+// asWritten reports whether the live Deployment is still in the generation that the rollout has written. Live must be set.
+func (m *member) asWritten() bool {
+	return m.Live.Annotations[names.AdmittedGenerationAnnotation] == strconv.FormatInt(m.Live.Generation, 10)
 }
 
 // wouldRestart asks the API server whether applying d would change live's pod template.

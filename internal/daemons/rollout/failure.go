@@ -75,7 +75,9 @@ func (s State) recordedFailureWait() *kit.Wait {
 		if daemon.Name != failed {
 			return false
 		}
-		works := daemon.hasDesiredTemplate() && daemon.back()
+		// A daemon that is back may be due for its next template already, such as one with a new key. A template that the user
+		// has written into the Deployment proves nothing.
+		works := daemon.back() && (daemon.hasDesiredTemplate() || daemon.asWritten())
 		excluded := daemon.Live != nil && kube.Skipped(daemon.Live) && !daemon.Retiring
 		return works || excluded || daemon.isolated
 	})

@@ -50,6 +50,31 @@ func TestFailedTemplateOutlivesItsCanary(t *testing.T) {
 	}
 }
 
+// A rotation of keys gives an OSD its next template as soon as it is back, so the rollout may never see it work with the desired one.
+func TestRecoveredCanaryEndsTheFailureAlthoughItIsOutdatedAgain(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b c")
+	w.FailureRecord = "failure"
+	w.setImage("v2")
+	w.reconcile()
+	w.kill("a")
+	delete(w.starting, "a")
+	w.expect("a", ReasonNotRecovered)
+
+	delete(w.dead, "a")
+	w.customize = func(d *appsv1.Deployment) {
+		if d.Name == "a" {
+			d.Spec.Template.Annotations = map[string]string{"key": "next"}
+		}
+	}
+	w.expect("a b c", "")
+}
+
+func TestCanaryThatIsRolledBackByHandProvesNothing(t *testing.T) {
+	w, _ := failedCanary(t)
+	w.edit("a", func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Image = "v1" })
+	w.expect("", "a did not come back with the new pod template")
+}
+
 // There are two ways to let the rollout go on after a failed canary. In both, b is restarted next, and fails too.
 func TestUserOverridesAFailedTemplate(t *testing.T) {
 	// The user excludes the canary.
