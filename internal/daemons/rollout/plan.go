@@ -449,12 +449,12 @@ func (s State) unmanagedWait() *kit.Wait {
 		}
 	}
 
-	// The operator has set the label of a retiring daemon itself, and would put it back if the user removed it.
+	// The operator has set the label of a retiring daemon itself, and would put it back if the user removed it. There is no remedy,
+	// because the replacement reports its own, which must come first.
 	if len(retiring) > 0 && len(unmanaged) == 0 {
 		return &kit.Wait{
 			Reason: ReasonUnmanaged, Message: fmt.Sprintf("being replaced or removed, and so not upgraded to Ceph %s: %s", s.version, kit.Few(retiring)),
 			Severity: cephv1.Blocked, For: time.Minute,
-			Remedy: advice.Do("let that finish, or cancel it"),
 		}
 	}
 	if len(unmanaged) == 0 {

@@ -268,7 +268,7 @@ func (p *planner) planOSD(osd cephosd.OSD) *kit.Wait {
 
 	// The operator cannot restart this OSD, so the OSD could not get a new key.
 	case deployment != nil && osdspec.Replacing(deployment.Annotations):
-		return held(advice.Do("let that finish, or cancel it"), "%s is being replaced or removed", user.Name)
+		return held(nil, "%s is being replaced or removed", user.Name) // that operation reports its own remedy
 	case deployment == nil || kube.Skipped(deployment):
 		remedy := advice.Do("remove the label " + names.DoNotReconcileLabel + " if it is set, or attach the OSD's disk").
 			Then("only if that is gone for good, remove the OSD")
