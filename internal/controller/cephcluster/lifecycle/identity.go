@@ -110,7 +110,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, version release.Ver
 	if why := identityMismatch(cl, id.FSID); why != "" {
 		plan.Await(&kit.Wait{
 			Reason: "IdentityMismatch", Severity: cephv1.Blocked, Message: why + "; its keys will not be distributed to the daemons",
-			Remedy: advice.Do("restore the correct Secret " + identity.Secret), For: time.Minute,
+			Remedy: advice.Do("restore the correct Secret " + identity.Secret).Guide("reference/rook-tools.md#runbooks"), For: time.Minute,
 		})
 		return
 	}
