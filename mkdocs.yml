@@ -40,6 +40,11 @@ markdown_extensions:
   - toc:
       permalink: true
 
+# Released programs print links to these pages, which only point to the new place.
+not_in_nav: |
+  operations/cephx-keys.md
+  reference/csi-takeover.md
+
 nav:
   - Home:
       - index.md
@@ -87,7 +92,6 @@ nav:
   - Cluster:
       - Disks and OSDs:
           - guides/osd-provisioning.md
-          - guides/discovery.md
           - guides/osds-on-pvcs.md
           - operations/disk-health.md
           - operations/osd-replacement.md
@@ -107,7 +111,6 @@ nav:
           - operations/stop-and-start.md
       - Keys and encryption:
           - operations/key-rotation.md
-          - operations/cephx-keys.md
           - guides/osd-encryption.md
           - operations/osd-migration.md
       - Removal:
@@ -154,10 +157,8 @@ nav:
           - reference/osd-replacement.md
           - reference/osd-encryption.md
           - reference/mons.md
-          - reference/networking.md
           - reference/rollouts.md
           - reference/disruption-budget.md
-          - reference/key-rotation.md
           - reference/fencing.md
           - reference/backup.md
           - reference/deletion.md
@@ -165,7 +166,6 @@ nav:
       - Rook:
           - reference/differences.md
           - reference/migration.md
-          - reference/csi-takeover.md
           - reference/rook-manifests.md
           - reference/rook-tools.md
       - API:

@@ -20,6 +20,7 @@ spec:
     count: 2
   disruptionManagement:
     managePodBudgets: true
+  # docs:start network
   network:
     provider: multus
     selectors:
@@ -29,6 +30,7 @@ spec:
       # Kernel clients need Linux 5.11 for it.
       encryption:
         enabled: true
+  # docs:end network
   storage:
     useAllNodes: true
     # WARNING: never use this on nodes that are containers, as with kind or k3d. They see the disks of your own computer.

@@ -19,6 +19,7 @@ spec:
   cephVersion:
     image: quay.io/ceph/ceph:v20.2.5
   dataDirHostPath: /var/lib/rook
+  # docs:start mons
   mon:
     # Two in each data zone and one in the arbiter.
     count: 5
@@ -32,6 +33,7 @@ spec:
           arbiter: true
         - name: west
         - name: east
+  # docs:end mons
   mgr:
     count: 2
   dashboard:

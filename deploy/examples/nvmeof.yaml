@@ -22,6 +22,7 @@ metadata:
   name: gateway
   namespace: rook-ceph
 spec:
+  # docs:start gateway
   group: group-a           # subsystems belong to the group
   instances: 2
   # The image that the running Ceph release names if omitted.
@@ -32,6 +33,7 @@ spec:
     gatewayPort: 5500      # management
     monitorPort: 5499      # always gatewayPort - 1
     discoveryPort: 8009
+  # docs:end gateway
   # Options of nvmeof.conf, by section.
   # nvmeofConfig:
   #   gateway-logs:

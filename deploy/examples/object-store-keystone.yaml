@@ -17,6 +17,7 @@ spec:
     instances: 2
     securePort: 443
     sslCertificateRef: my-store-tls
+    # docs:start keystone
     # A Secret with Keystone's CA in the key "cabundle". Omit it for a public CA.
     caBundleRef: my-store-ca
     rgwConfig:
@@ -34,3 +35,4 @@ spec:
       authUseKeystone: true
     swift:
       accountInUrl: true
+    # docs:end keystone

@@ -15,6 +15,7 @@ spec:
   gateway:
     port: 80
     instances: 2
+    # docs:start vault
     # Encrypted objects are written and read only over HTTPS.
     securePort: 443
     sslCertificateRef: my-store-tls
@@ -39,3 +40,4 @@ spec:
         VAULT_ADDR: https://vault.example.net:8200
         VAULT_SECRET_ENGINE: transit
         VAULT_CACERT: my-store-vault
+    # docs:end vault

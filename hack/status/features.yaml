@@ -109,7 +109,7 @@ sections:
       readme: adopting a running Rook cluster; tested with 1.19 and 1.20, built from source
     - name: Adoption takes no [unused disk](getting-started/migrate-from-rook.md#unused-disks) without consent
       tests: test/migrate/TestAdoptionTakesNoDisk
-    - name: "[Taking over the CSI pods](reference/csi-takeover.md) of Rook 1.14 to 1.19"
+    - name: "[Taking over the CSI pods](reference/migration.md#the-csi-takeover) of Rook 1.14 to 1.19"
       tests: TestCSITakeover
       since: 2027-01-01T11:00:00Z
       limits: RBD with the stand-in, in workloads modeled on Rook 1.17; the rest only in simulation
@@ -304,7 +304,7 @@ sections:
       since: 2026-12-30T00:00:00Z
       limits: NFS, NVMe-oF and mirror daemons only in simulation
       readme: cephx key rotation
-    - name: Least-privilege RBAC and admission policies, [device discovery](guides/discovery.md)
+    - name: Least-privilege RBAC and admission policies, [device discovery](guides/osd-provisioning.md#when-a-node-is-scanned)
       tests: TestLeastPrivilege test/integration/TestNoAccountEscalates
       limits: See the [threat model](reference/threat-model.md). Never on OpenShift.
     - name: "[Invalid objects](reference/invalid-objects.md) and hung clusters affect only themselves"

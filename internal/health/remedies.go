@@ -214,5 +214,5 @@ var (
 	oldVersion = remedy{steps: advice.Do("let the upgrade finish, unless it has stopped").Guide("operations/upgrading.md#if-the-rollout-stops")}
 	oldClients = remedy{steps: advice.Do("update the Ceph clients that AUTH_INSECURE_GLOBAL_ID_RECLAIM names, if any, " +
 		"and then set auth_allow_insecure_global_id_reclaim to false in spec.cephConfig.mon")}
-	oldKeys = remedy{steps: advice.Do("rotate the daemons' keys").Guide("operations/cephx-keys.md")}
+	oldKeys = remedy{steps: advice.Do("rotate the daemons' keys").Guide("operations/key-rotation.md#key-types")}
 )

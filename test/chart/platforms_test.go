@@ -32,7 +32,7 @@ func TestPlatformValues(t *testing.T) {
 		"operator.yaml": {page: "guides/operator.md", chart: operator, want: `
 			Deployment/rook-ceph-operator .spec.replicas 2
 			Deployment/rook-ceph-operator ..resources.limits.memory 768Mi`},
-		"discovery.yaml": {page: "guides/discovery.md", chart: operator, want: `
+		"discovery.yaml": {page: "guides/osd-provisioning.md", chart: operator, want: `
 			ConfigMap/rook-ceph-operator-config .data.ROOK_ENABLE_DISCOVERY_DAEMON true`},
 		"undelete.yaml": {page: "guides/undelete.md", chart: operator, want: `
 			ClusterRoleBinding/castellan-undelete .roleRef.name castellan-undelete`},

@@ -16,7 +16,7 @@ cephClusterSpec:
       # A mon does not follow its limit, and would aim at 2 GiB. Keep this at half of the limit.
       mon_memory_target: "536870912"
   healthCheck:
-    # Volumes get aes keys, because the newer type needs Linux 7.0. See docs/operations/cephx-keys.md.
+    # Volumes get aes keys, because the newer type needs Linux 7.0. See docs/operations/key-rotation.md.
     muteHealthWarning:
       AUTH_INSECURE_CLIENT_KEY_TYPE: {policy: mute}
       AUTH_INSECURE_KEYS_ALLOWED: {policy: mute}

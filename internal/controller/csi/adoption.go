@@ -40,5 +40,5 @@ func imageSetWarnings(d *csiv1.Driver) []string {
 		return nil
 	}
 	return []string{"ConfigMap " + d.Spec.ImageSet.Name + " holds the images at their versions from before the migration: to get updates, " +
-		"change spec.imageSet (" + names.DocsURL + "reference/csi-takeover.md#images)"}
+		"change spec.imageSet (" + names.DocsURL + "reference/migration.md#images)"}
 }

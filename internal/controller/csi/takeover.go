@@ -176,7 +176,7 @@ func takeoverBlocked(blockers []former.Blocker) *kit.Wait {
 		report.Await(&kit.Wait{
 			Reason: ReasonTakeoverBlocked, Severity: cephv1.Blocked, For: time.Minute,
 			Message: "Rook's pods keep serving this driver: " + kit.Name(b.Object) + ": " + b.Problem,
-			Remedy:  b.Remedy.Guide("reference/csi-takeover.md"),
+			Remedy:  b.Remedy.Guide("reference/migration.md#the-csi-takeover"),
 		})
 	}
 	return report.Wait

@@ -9,7 +9,7 @@ const (
 )
 
 // AESKeysRemedy says how to end those checks.
-var AESKeysRemedy = do("mute the AUTH_INSECURE checks in spec.healthCheck.muteHealthWarning, or move to aes256k").Guide("operations/cephx-keys.md")
+var AESKeysRemedy = do("mute the AUTH_INSECURE checks in spec.healthCheck.muteHealthWarning, or move to aes256k").Guide("operations/key-rotation.md#key-types")
 
 // AESKeyCheck reports whether a health check of Ceph follows from the default key type of CSI.
 func AESKeyCheck(code string) bool {

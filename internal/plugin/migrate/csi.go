@@ -64,7 +64,8 @@ func (in *Installation) readCSI(ctx context.Context, c client.Reader) (csiState,
 // checkCSI covers what Rook releases before 1.20 may have besides Drivers: old CRDs, and the CSI pods that Rook runs itself.
 func (in *Installation) checkCSI(r *Report) {
 	for _, crd := range in.csi.alphaCRDs {
-		r.Unsupported.block(crd, "it has stored v1alpha1, which Castellan lacks; convert or delete it first ("+names.DocsURL+"reference/csi-takeover.md)")
+		r.Unsupported.block(crd, "it has stored v1alpha1, which Castellan lacks; convert or delete it first ("+
+			names.DocsURL+"reference/migration.md#the-csi-takeover)")
 	}
 	for _, p := range in.csi.plugins.List {
 		in.checkPlugin(p, r)

@@ -18,7 +18,7 @@ spec:
     metricsDisabled: true
   healthCheck:
     # CSI gets aes keys by default, because aes256k keys need Linux 7.0. Ceph
-    # warns about them; docs/operations/cephx-keys.md explains how to switch.
+    # warns about them; docs/operations/key-rotation.md explains how to switch.
     muteHealthWarning:
       AUTH_INSECURE_CLIENT_KEY_TYPE: {policy: mute}
       AUTH_INSECURE_KEYS_ALLOWED: {policy: mute}

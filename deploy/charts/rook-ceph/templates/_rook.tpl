@@ -1,5 +1,5 @@
 {{/*
-What this chart knows about the Rook releases that it replaces; see docs/reference/csi-takeover.md. The same
+What this chart knows about the Rook releases that it replaces; see docs/reference/migration.md#the-csi-takeover. The same
 facts are in internal/cluster/former.
 
 Sets .castellan.replacesRook, .castellan.csiAccounts, the ServiceAccounts to keep, .castellan.csiSettings, and for csi.yaml
@@ -128,7 +128,7 @@ Sets .castellan.replacesRook, .castellan.csiAccounts, the ServiceAccounts to kee
 {{- if and .Values.crds.csi .Values.csi.installCsiOperator }}
 {{- range list "cephconnections" "clientprofilemappings" "clientprofiles" "drivers" "operatorconfigs" }}
 {{- if lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" (print . ".csi.ceph.io") | dig "status" "storedVersions" list | has "v1alpha1" }}
-{{- include "castellan.refuse" (list $ (printf "the CRD %s.csi.ceph.io has stored v1alpha1: convert or delete it first (https://github.com/castellan-storage/castellan/blob/main/docs/reference/csi-takeover.md)" .)) }}
+{{- include "castellan.refuse" (list $ (printf "the CRD %s.csi.ceph.io has stored v1alpha1: convert or delete it first (https://github.com/castellan-storage/castellan/blob/main/docs/reference/migration.md#the-csi-takeover)" .)) }}
 {{- end }}
 {{- end }}
 {{- end }}
