@@ -20,7 +20,7 @@ sections:
       tests: TestOtherMons
     - name: "[Moving mons](operations/mons.md#move-a-mon), and rebuilding a corrupt store"
       tests: TestMonsHeal
-      limits: Moves for placement, zones and volumes only in simulation
+      limits: Moves for placement, zones and volumes only in simulation. A failed move only in simulation.
     - name: "[Two mons on one node](reference/mons.md#two-mons-on-one-node) while the quorum needs them"
       tests: TestMonsShareANode
       limits: The test copies the mons' volumes between nodes, in place of network storage
@@ -31,10 +31,10 @@ sections:
       tests: test/crash/TestMonsInZones test/crash/TestExternalMonIDs internal/controller/cephcluster/config/TestOptionsSettle
     - name: "[Ceph 18.2](reference/ceph-versions.md), also as an external provider"
       tests: TestContractOnReef TestExternalClusterOnReef
-      limits: Ceph 19.2 is accepted, but has never run
+      limits: Ceph 19.2 is accepted, but has never run. Never with multisite, mirroring between two clusters, the dashboard, or LVM or encrypted OSDs.
     - name: Ceph 19.2, and [releases with known defects](reference/ceph-versions.md#releases-with-known-defects)
       tests: test/operator/TestPluginOnSquid internal/controller/filesystem/TestMirroringOnSquid test/crash/TestSimulate
-      limits: A fake of 19.2.3, written from Ceph's changelogs
+      limits: A fake of 19.2.3, written from Ceph's changelogs. Only the refused S3 uploads were reproduced.
     - name: "[Deletion](operations/deletion.md), with data destroyed or retained"
       tests: TestDeletion
     - name: "[A lost node](operations/lost-node.md): fencing, moving its kernel RBD and CephFS volumes, and its return"
@@ -42,16 +42,16 @@ sections:
       limits: With ceph-csi itself, only a power cut. Shared addresses, several lost nodes and a dead kubelet only in simulation. A malicious node can get addresses fenced that the operator does not know.
     - name: "[External clusters](guides/external-cluster.md)"
       tests: TestExternalCluster
-      limits: The provider is Castellan's. Never with Rook's import scripts.
+      limits: The provider is Castellan's. Never with Rook's import scripts. The export never with podman, cephadm or Proxmox, and its capabilities never with ceph-csi itself.
     - name: "[Stretch clusters](guides/stretch-cluster.md): zone loss, a split, a new arbiter, repairs of the mons"
       tests: TestStretch
-      limits: Never with a Ceph upgrade or Rook's cluster
+      limits: Never with a Ceph upgrade or Rook's cluster. Never the rebuilding of a whole zone, or the return to stretch mode. `mons rebuild` only with both zones.
     - name: "[Multus](guides/networking.md), wire encryption and address ranges in a running cluster"
       tests: TestNetworkChanges
       limits: Only macvlan, and no kernel client. Multi-cluster Services have only met stand-in addresses.
     - name: New clusters with Multus, IPv6 or dual stack; [NetworkPolicies](guides/networking.md#limit-who-can-connect)
       tests: TestMultus TestIPv6 TestDualStack TestNetworkPolicies
-      limits: Dual stack does not work with kernel clients
+      limits: Dual stack does not work with kernel clients. Only with kube-router, on a routed pod network.
     - name: Floating mon, LVM-mode OSDs on PVCs
       missing: true
       limits: Clusters that have them must not be migrated
@@ -65,7 +65,7 @@ sections:
       limits: Built with buildah and Docker 20.10, but only on the lab's base images
     - name: "[One virtual machine](getting-started/single-node.md), and its growth to three nodes"
       tests: TestSingleNode
-      limits: On a lab node, never in a real virtual machine
+      limits: On a lab node, never in a real virtual machine. The import of the image into k3s, containerd or minikube has never run.
     - name: "[Values for small nodes](concepts/planning.md#small-nodes)"
       tests: TestSmallNodes
       limits: A few GiB of data, for minutes, with the stand-in for ceph-csi. The load fills no cache, and brings an OSD to only half of its memory target.
@@ -83,7 +83,7 @@ sections:
       limits: Without CPU and memory requests, and with the stand-in for ceph-csi
     - name: The charts' default limits, mgr modules and autoscaler, on nodes like those of [Talos](platforms/talos.md)
       tests: TestDefaults
-      limits: Without CPU and memory requests, and never on Talos itself
+      limits: Without CPU and memory requests, and never on Talos itself. Never with its kernel, `talosctl`, or OSDs that are encrypted or use LVM.
     - name: Values for [k3s and RKE2](platforms/k3s-rke2.md), and for [OpenShift and SELinux hosts](platforms/openshift.md)
       tests: test/chart/TestPlatformValues
       unproven: true
@@ -96,10 +96,10 @@ sections:
       limits: A new installation, never a migration from Rook
     - name: "[Migration from Rook](getting-started/migrate-from-rook.md) 1.14 to 1.21, and back"
       tests: TestSwitchFromRook test/migrate/TestGuide test/migrate/TestAdoptEveryKind test/migrate/TestAdoptReleases test/migrate/TestRebuildAfterSwitch
-      limits: "[Rook 1.19 and 1.20, built from source](development/counterparts.md#builds-from-source), and the present guide only with 1.20. Other releases, object stores and plain manifests only in simulation."
+      limits: "[Rook 1.19 and 1.20, built from source](development/counterparts.md#builds-from-source), and the present guide only with 1.20. Other releases, object stores and plain manifests only in simulation. Never with Helm 3, Flux or Argo CD, or through the intermediate releases of ceph-csi. OSDs with keys in a KMS and stretch clusters only in simulation. Rook's side of the [differences](reference/differences.md) was not run."
     - name: Adoption takes no [unused disk](getting-started/migrate-from-rook.md#unused-disks) without consent
       tests: test/migrate/TestAdoptionTakesNoDisk
-    - name: "[Taking over the CSI pods](reference/csi-takeover.md) of Rook 1.14 to 1.19"
+    - name: "[Taking over the CSI pods](reference/migration.md#the-csi-takeover) of Rook 1.14 to 1.19"
       tests: TestCSITakeover
       since: 2027-01-01T11:00:00Z
       limits: RBD with the stand-in, in workloads modeled on Rook 1.17; the rest only in simulation
@@ -108,13 +108,13 @@ sections:
       limits: A release that changes a pod template restarts those daemons. No release has raised the version of the stored state yet
     - name: "[Rolling updates](operations/upgrading.md) and their revert"
       tests: TestMajorUpgrade
-      limits: Whole racks and large clusters only in simulation
+      limits: Whole racks and large clusters only in simulation. Daemons that were failing already only in simulation.
     - name: Reverting a broken image without quorum, switching three mons to the host network and back
       tests: TestBrokenImage TestNetworkChanges
       since: 2026-12-30T00:00:00Z
     - name: "[Major upgrades](operations/upgrading.md) from Ceph 18.2.7 to 20.2.4"
       tests: TestMajorUpgrade
-      limits: Three OSDs; no mirroring, multisite or encryption
+      limits: Three OSDs; no mirroring, multisite or encryption. Never with a stretch cluster, or with a mon failover, a drain or a new OSD meanwhile.
     - name: "[Node drains](operations/drains.md) and the [disruption budget](reference/disruption-budget.md)"
       tests: TestDisruptionBudget
       limits: The turns of several cordoned nodes were tested only against the fake Ceph.
@@ -138,7 +138,7 @@ sections:
       limits: Encryption and metadata devices only in simulation
     - name: "[Checks of the new disk](reference/osd-replacement.md#checks-of-the-new-disk) before the destroy, and [a rebuild on the same disk](operations/osd-replacement.md#rebuild-a-damaged-osd-on-its-own-disk)"
       tests: TestRealDisks test/replace/TestNewDiskIsCheckedBeforeTheDestroy test/replace/TestSizeOfEveryNewDisk test/replace/TestRebuildOnTheSameDisk test/crash/TestRealDisksAreReplaced
-      limits: Unreadable disks, disks without a serial number, and the sizes of PVCs and metadata devices only in simulation
+      limits: Unreadable disks, disks without a serial number, and the sizes of PVCs and metadata devices only in simulation. The correction of a smaller disk's weight, and a drain that runs out of room, only in simulation.
     - name: "[Replacing a node](operations/node-replacement.md) of three: a reinstalled machine, or a successor"
       tests: TestReplaceNode test/operator/TestSuccessorOfALostNode test/operator/TestReinstalledNode
       limits: The host network, a working old node, and volumes on the old node only in simulation
@@ -150,7 +150,7 @@ sections:
       limits: Never with a physical disk or an upstream Ceph image; wear only in simulation
     - name: "[Inherited selectors and device classes](guides/osd-provisioning.md#which-setting-applies), an override without a final newline"
       tests: TestDiskSelection
-      limits: The default class of NVMe disks has only unit tests
+      limits: The default class of NVMe disks has only unit tests. The other rules of precedence only in simulation. An OSD has grown only across a reboot.
     - name: Encryption and metadata devices, with replacement and power cuts; multipath disks
       tests: TestKernelNode TestMultipath
       limits: On the [kernel node](development/lab.md#the-kernel-node), without liveness probes or a TPM
@@ -162,13 +162,14 @@ sections:
       limits: LVM, encryption and automatic removal only in simulation
     - name: "[OSDs on PVCs](guides/osds-on-pvcs.md): growing, expanding, moving, replacing, shrinking"
       tests: TestOSDsOnPVCs
+      limits: The recovery of a deleted PVC or namespace only without nodes, and the wipe of another cluster's volumes never on real ones
     - name: "[The loss of a zone](reference/single-faults.md), with mons and OSDs on PVCs"
       tests: TestZoneLoss
       limits: With the lab's own zonal volumes, never with a cloud's CSI driver
     - name: "[OSD keys](guides/osd-encryption.md) in Vault"
       tests: TestKernelNode internal/kms/provider/TestRealVault
       since: 2027-01-01T15:30:00Z
-      limits: One real OSD, with Kubernetes auth and a power cut. Rotation with Vault and a change of the KMS only in simulation.
+      limits: One real OSD, with Kubernetes auth and a power cut. Rotation with Vault and a change of the KMS only in simulation. Never with `VAULT_NAMESPACE`, or with a key that a real Rook has stored.
     - name: OSD keys in a KMIP server
       tests: internal/kms/provider/TestRealKMIP
       limits: PyKMIP, but no real OSD
@@ -194,7 +195,7 @@ sections:
       limits: Kernel clients only. The passphrase is in a Secret, never in a KMS.
     - name: The [recipes for everyday tasks](how-do-i.md), on a cluster from the charts
       tests: TestRecipes
-      limits: On the host network, without the PG autoscaler, and without an ingress controller. A recipe says which of its steps have not run.
+      limits: On the host network, without the PG autoscaler, and without an ingress controller. A recipe says which of its steps have not run. Never with a load balancer, a Gateway or disks of several classes. No lifecycle rule has deleted an object. No test covers the schedules of csi-addons, the way out of a full cluster, or the repair of a volume's filesystem.
     - name: "[Undeleting a PVC](guides/undelete.md), [space and load by PVC](guides/volume-usage.md)"
       tests: TestUndelete TestVolumeUsage TestManyVolumes TestCephCSI
       limits: Space and load only with the stand-in. No load for CephFS volumes.
@@ -203,7 +204,7 @@ sections:
       limits: Only RBD volumes, and a directory on a node in place of another driver
     - name: "[RBD mirroring](guides/disaster-recovery.md) by snapshots, failover and failback"
       tests: TestDisasterRecovery TestVolumeReplication
-      limits: Both Ceph clusters are in one Kubernetes cluster. Never with Ramen. Other modes only in simulation.
+      limits: Both Ceph clusters are in one Kubernetes cluster. Never with Ramen. Other modes only in simulation. No site was retired with csi-addons.
     - name: An RBD mirroring peer and an external cluster across a round trip of 300 ms
       tests: TestDistantPeer
       limits: One image, and no packet loss. Never with CephFS mirroring or multisite.
@@ -219,7 +220,7 @@ sections:
       limits: With the stand-in for ceph-csi
     - name: "[Backing up volumes](guides/volume-backups.md) with VolSync, and [scheduled snapshots](guides/block-storage.md#take-snapshots-on-a-schedule)"
       tests: TestVolSync
-      limits: Only RBD volumes
+      limits: Only RBD volumes. With VolSync 0.16.0 and SnapScheduler 3.5.0, built from source.
 
 - title: File storage
   rows:
@@ -227,9 +228,10 @@ sections:
       tests: TestFilesystemLifecycle
     - name: "[CephFS mirroring](guides/file-mirroring.md)"
       tests: TestFilesystemMirroring
+      limits: Never back to the former primary
     - name: "[NFS](guides/nfs.md): exports, a killed server, scaling"
       tests: TestNFS
-      limits: An NFS 4.0 client (libnfs)
+      limits: An NFS 4.0 client (libnfs). Only with Ganesha 6 and 9, whereas the upstream images may have 5.
     - name: "[NFS with Kerberos](guides/nfs.md#kerberos)"
       tests: TestKernelMount
       since: 2026-12-27T00:00:00Z
@@ -255,13 +257,13 @@ sections:
       tests: TestCertificateAndPlacement
     - name: "[Multisite](guides/object-multisite.md) with two zones, and [notifications](guides/bucket-notifications.md) over HTTP"
       tests: TestMultisite
-      limits: One Kubernetes cluster. Several zone groups only in simulation. The [wait of a deleted user in a secondary zone](reference/deletion.md#secondary-zones) has run only on the fake Ceph and the fake gateway.
+      limits: One Kubernetes cluster. Several zone groups only in simulation. The [wait of a deleted user in a secondary zone](reference/deletion.md#secondary-zones) has run only on the fake Ceph and the fake gateway. Never between different releases of Ceph.
     - name: "[Zone failover](guides/object-multisite.md#fail-over) and rotation of a realm's keys, over HTTPS"
       tests: TestMultisiteFailover
       limits: Two zones in one Kubernetes cluster. The [restart for a stalled sync](guides/object-multisite.md#users-and-buckets-do-not-arrive) ran only for a new zone.
     - name: "[SSE-KMS and SSE-S3](guides/object-encryption.md), [Swift and S3 with Keystone](guides/object-keystone.md), notifications to RabbitMQ"
       tests: TestObjectIntegrations
-      limits: Real Vault, Keystone and RabbitMQ
+      limits: Real Vault, Keystone and RabbitMQ. Never with a Vault agent.
     - name: Notifications to Kafka, read affinity
       limits: Debian's gateway is built without Kafka. Only the stored login is checked.
     - name: "[COSI](guides/cosi.md)"
@@ -276,8 +278,8 @@ sections:
     - name: "[Key rotation](operations/key-rotation.md) under I/O, and recovery from revoked keys"
       tests: TestRestoreAfterKeyRotation
       since: 2026-12-30T00:00:00Z
-      limits: NFS, NVMe-oF and mirror daemons only in simulation
-    - name: Least-privilege RBAC and admission policies, [device discovery](guides/discovery.md)
+      limits: NFS, NVMe-oF and mirror daemons only in simulation. The recovery puts back Kubernetes objects; no test restores etcd itself, or runs Velero.
+    - name: Least-privilege RBAC and admission policies, [device discovery](guides/osd-provisioning.md#when-a-node-is-scanned)
       tests: TestLeastPrivilege test/integration/TestNoAccountEscalates
       limits: See the [threat model](reference/threat-model.md). Never on OpenShift.
     - name: "[Invalid objects](reference/invalid-objects.md) and hung clusters affect only themselves"
@@ -314,10 +316,10 @@ sections:
     - name: "[`mons restore-quorum`, `mons rebuild`](operations/mons.md) with several MDS ranks, [other repairs](operations/repairs.md)"
       tests: TestRepairs
       since: 2026-12-26T21:23:55Z
-      limits: The end of `destroy-cluster` is untested
+      limits: The end of `destroy-cluster` is untested. The commands for volumes only with the stand-in for ceph-csi.
     - name: "[Backups, also scheduled, and `restore`](operations/backup.md) on a new Kubernetes cluster"
       tests: TestRestoreOnNewKubernetes
-      limits: Never with snapshots, mons on PVCs or the host network, a stretch cluster or a KMS
+      limits: Never with snapshots, mons on PVCs or the host network, a stretch cluster or a KMS. The cancellation of a restore, and its edits of pools, only against the fake Ceph.
     - name: "[`restore` without a backup](operations/restore-without-backup.md), and no new cluster over an old one"
       tests: TestRestoreWithoutBackup
       limits: Not for OSDs or mons on PVCs. Never with NFS, encrypted or raw block volumes, multisite or a stretch cluster
