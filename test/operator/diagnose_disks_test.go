@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -277,5 +278,13 @@ func TestOSDWithoutItsVolumeIsToBeReplaced(t *testing.T) {
 		Type: corev1.EventTypeWarning, Reason: "FailedMapVolume", Message: "MapVolume.MapBlockVolume failed: the device does not exist",
 	}))
 
-	w.why("osd.2", "problem|osd.2 on node *the device does not exist => if its volume is gone for good, *kubectl castellan -n rook-ceph osd replace 2")
+	down := cephv1.Problem{Type: names.ConditionOSDsUp, Reason: "OSDDown", Severity: cephv1.Waiting, Subject: "osd.2", Message: "osd.2 went down"}
+	w.report(down)
+	w.why("osd.2", "problem|osd.2 on node *the device does not exist => ")
+
+	t.Log("only the operator decides that the volume may be gone")
+	down.Severity = cephv1.Blocked
+	down.Remedy = advice.Do("if the volume is gone for good, give the OSD a new one").Plugin(ns, "osd replace 2")
+	w.report(down)
+	w.why("osd.2", "problem|osd.2 on node *the device does not exist => if the volume is gone for good, *kubectl castellan -n rook-ceph osd replace 2")
 }

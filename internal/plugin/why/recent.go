@@ -159,17 +159,12 @@ func (q *inquiry) restarted(pod *corev1.Pod) *Finding {
 
 // ifItReturns words a remedy, which may be empty, for a fault that is over.
 func ifItReturns(remedy advice.Remedy) advice.Remedy {
-	return withCondition("if it happens again", remedy)
-}
-
-// withCondition puts a condition before the first step of a remedy, which may be empty.
-func withCondition(condition advice.Text, remedy advice.Remedy) advice.Remedy {
 	if len(remedy) == 0 {
 		return nil
 	}
 
 	remedy = slices.Clone(remedy)
-	remedy[0].Text = strings.TrimSuffix(string(condition)+", "+remedy[0].Text, ", ")
+	remedy[0].Text = strings.TrimSuffix("if it happens again, "+remedy[0].Text, ", ")
 	return remedy
 }
 

@@ -330,10 +330,9 @@ func (q *inquiry) startingPod(f *Finding, pod *corev1.Pod) {
 		fallback = advice.Do("start the scheduler that the pod names, or remove its schedulingGates")
 	case message == "":
 		fallback = advice.Do("a large image or a mount that hangs is reported only after minutes; if nothing is, restart the kubelet of node {node}")
-	case pod.Labels[names.OSDIDLabel] != "" && len(withReason(events, "FailedAttachVolume", "FailedMapVolume")) > 0:
-		fallback = withCondition("if its volume is gone for good", q.rebuildRemedy(pod))
 	case isCephDaemon(pod):
-	// A daemon is tied to its node or zone, so it could not go to another node.
+		// A daemon is tied to its node or zone, so it could not go to another node. The operator tells a lost volume from a late one.
+		fallback = q.operatorsRemedyForOSD(pod)
 	case v.Driver != "":
 		fallback = advice.Do("try another node, by cordoning {node} and deleting the pod").Then("the driver's log has details").
 			Command("kubectl -n {driver namespace} logs -l app={driver}-nodeplugin --all-containers --prefix --tail=50")
@@ -377,9 +376,7 @@ func (q *inquiry) podProblem(f *Finding, pod *corev1.Pod) {
 	// A finding keeps its first remedy, so this one applies only if the cases above had none.
 	if diagnose.Started(pod) {
 		// Reading ends nothing, and only the operator's remedy for an OSD goes on to a way out.
-		for _, r := range q.reports(pod.Namespace, ofType(names.ConditionOSDsUp), about("osd."+pod.Labels[names.OSDIDLabel])) {
-			f.suggest(r.Remedy)
-		}
+		f.suggest(q.operatorsRemedyForOSD(pod))
 		f.suggest(advice.Do("read its log").Kubectl(pod.Namespace, "logs %s --all-containers --ignore-errors", pod.Name))
 	}
 
@@ -408,6 +405,14 @@ func (q *inquiry) podProblem(f *Finding, pod *corev1.Pod) {
 	default:
 		f.needs(cmp.Or(q.node(nodes.Items[0].Name, reportCordon).nilIfOK(), untoleratedTaint(&nodes.Items[0], pod)))
 	}
+}
+
+// operatorsRemedyForOSD returns what the operator advises for the OSD of a pod. That is empty for any other pod.
+func (q *inquiry) operatorsRemedyForOSD(pod *corev1.Pod) advice.Remedy {
+	if reports := q.reports(pod.Namespace, ofType(names.ConditionOSDsUp), about("osd."+pod.Labels[names.OSDIDLabel])); len(reports) > 0 {
+		return reports[0].Remedy
+	}
+	return nil
 }
 
 // untoleratedTaint explains the taint that keeps a pod off the only node on which it can run, or returns nil.
