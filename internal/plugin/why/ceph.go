@@ -297,12 +297,12 @@ func (q *inquiry) outage(namespace, kind string) outage {
 		}
 
 		// An OSD that Ceph reports as down may have no Deployment, or one beyond the end of the list.
-		for _, n := range q.ceph(namespace).nodeByName {
-			if kind == "osd" && n.Status == "down" {
-				o.ids = append(o.ids, strconv.Itoa(n.ID))
-			}
-		}
 		if kind == "osd" {
+			for _, n := range q.ceph(namespace).nodeByName {
+				if n.Status == "down" {
+					o.ids = append(o.ids, strconv.Itoa(n.ID))
+				}
+			}
 			o.ids = append(o.ids, q.flappingOSDs(namespace)...)
 		}
 
@@ -401,7 +401,7 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 
 	// A replacement stops its OSD on purpose, so the remedies below, which would bring the OSD back, must not be given.
 	for _, r := range plugin.ReplacementsOf(q.cephCluster(namespace)) {
-		if kind == "osd" && strconv.Itoa(r.ID) == id {
+		if ceph.OSDName(r.ID) == f.Subject {
 			return q.replacement(namespace, r)
 		}
 	}
@@ -465,9 +465,11 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		f.needs(q.reported(namespace, ofType(names.ConditionMgrUnresponsive))...)
 	case kind == "mon":
 		f.is(OK, "in quorum")
-	case inTree && node.Reweight == 0:
+
+	// What is left is an OSD that is up.
+	case node.Reweight == 0:
 		f.is(Warning, "up but out, so it gets no data").suggest(advice.Do("unless that is intended, mark it in").Plugin(namespace, "ceph osd in %s", id))
-	case inTree && node.CrushWeight == 0:
+	case node.CrushWeight == 0:
 		q.markWeightless(f, namespace, node.ID)
 	}
 	return f.needs(deployment)
@@ -496,15 +498,12 @@ func (q *inquiry) markUnreachable(f *Finding, namespace, kind string, pod *corev
 		f.InProgress = true
 		return
 	}
-	if kind != "osd" {
-		f.suggest(networkRemedy(nodeOf(pod), health.MonPorts))
-		return
-	}
 
-	f.suggest(networkRemedy(nodeOf(pod), health.OSDPorts))
-	if cl := q.cephCluster(namespace); cl != nil && cl.Spec.Storage.FlappingRestartIntervalHours > 0 {
-		f.replaceRemedy(f.Steps.Then("then end the pause of spec.storage.flappingRestartIntervalHours").Kubectl(namespace, "delete pod %s", pod.Name))
+	var ports advice.Text = health.MonPorts
+	if kind == "osd" {
+		ports = health.OSDPorts
 	}
+	f.suggest(networkRemedy(nodeOf(pod), ports))
 }
 
 // markWeightless completes f for an OSD whose CRUSH weight is 0. The usual weight is the size in TiB.

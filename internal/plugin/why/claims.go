@@ -375,9 +375,7 @@ func (q *inquiry) deletedPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 // nil if there is none. The event about this is sent only once, and expires.
 func (q *inquiry) conflictingPod(f *Finding, pod *corev1.Pod, name string) *Finding {
 	var pvc corev1.PersistentVolumeClaim
-	if _, found := q.get("PersistentVolumeClaim", pod.Namespace, name, &pvc); !found {
-		return nil // the PVC's own finding says so
-	}
+	q.get("PersistentVolumeClaim", pod.Namespace, name, &pvc) // if this fails, the PVC names no volume, and its own finding says why
 	pv, _ := q.persistentVolume(pvc.Spec.VolumeName)
 	if pv == nil || slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany) || slices.Contains(pv.Spec.AccessModes, corev1.ReadOnlyMany) {
 		return nil

@@ -170,7 +170,7 @@ func growPVC(step advice.Text, pvc corev1.ObjectReference, used, size int64) adv
 // that includes deleted files until they are trimmed. A raw block device is often allocated in full, so it is left out.
 func (q *inquiry) imageUse(v volume, pv *corev1.PersistentVolume) *Finding {
 	hasFilesystem := v.isBlockDriver() && !isBlock(pv.Spec.VolumeMode) && pv.Status.Phase == corev1.VolumeBound
-	if !hasFilesystem || v.growing || v.Cluster == "" || q.ceph(v.Cluster).failure != nil {
+	if !hasFilesystem || v.growing || q.ceph(v.Cluster).failure != nil {
 		return nil
 	}
 

@@ -18,7 +18,7 @@ import (
 func (q *inquiry) subvolume(v volume, pv *corev1.PersistentVolume) (findings []*Finding) {
 	group, name, found := subvolumeOf(v.parameters)
 	isFileVolume := v.kind == csiv1.CephFSDriver || v.kind == csiv1.NFSDriver
-	if !found || !isFileVolume || v.Cluster == "" || awaitsDeletion(pv) {
+	if !found || !isFileVolume || awaitsDeletion(pv) {
 		return nil
 	}
 

@@ -177,8 +177,12 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 	if v.parameters["clusterID"] == "" {
 		return f.is(Problem, "has no attribute clusterID").suggest(v.Fill(advice.Do("set it to the namespace of the CephCluster {where}")))
 	}
-	return f.needs(q.driver(v), q.profile(v)).needs(q.logins(v, volumeLogins(v, pv))...).needs(q.storage(v)...).
-		needs(q.subvolume(v, pv)...).needs(q.imageUse(v, pv))
+
+	f.needs(q.driver(v), q.profile(v)).needs(q.logins(v, volumeLogins(v, pv))...).needs(q.storage(v)...)
+	if v.Cluster == "" {
+		return f
+	}
+	return f.needs(q.subvolume(v, pv)...).needs(q.imageUse(v, pv))
 }
 
 // class explains a StorageClass: its parameters, its driver, its Secrets and the storage that it names.

@@ -254,7 +254,7 @@ func (q *inquiry) kernelLacksKeyType(f *Finding, pod *corev1.Pod) *Finding {
 	}
 
 	cl := q.cephCluster(v.Cluster)
-	if cl == nil || cl.Status.Cephx == nil || cl.Status.Cephx.CSI == nil || cl.Status.Cephx.CSI.KeyType != cephv1.CephxKeyTypeAES256K {
+	if cl.Status.Cephx == nil || cl.Status.Cephx.CSI == nil || cl.Status.Cephx.CSI.KeyType != cephv1.CephxKeyTypeAES256K {
 		return nil
 	}
 
