@@ -272,10 +272,10 @@ func (s *cephState) upOSDs(match func(osd.Node) bool) (ids []string) {
 	return ids
 }
 
-// outage lists the daemons of one type that are down or flapping, by ID. readFailure collects the failed reads.
+// outage lists the daemons of one type that are down or flapping, by ID. failures has the failed reads.
 type outage struct {
-	ids         []string
-	readFailure Finding
+	ids      []string
+	failures []*Finding
 }
 
 // outage finds the daemons of a type that are down. It asks both Kubernetes and Ceph, because an OSD with too few peers left
@@ -283,13 +283,14 @@ type outage struct {
 // Deployments are enough to show it.
 func (q *inquiry) outage(namespace, kind string) outage {
 	return q.memoized("outage "+namespace+"/"+kind, func() (o outage) {
-		var list appsv1.DeploymentList
-		q.list(&o.readFailure, &list, client.InNamespace(namespace), client.MatchingLabels{"app": "rook-ceph-" + kind}, client.Limit(maxListed))
-		if list.Continue != "" && q.ceph(namespace).failure != nil {
-			o.readFailure.needs(newFinding(kind+" daemons").is(Unknown, "only the first %d were checked", len(list.Items)))
+		list := q.list[*appsv1.Deployment](&appsv1.DeploymentList{},
+			client.InNamespace(namespace), client.MatchingLabels{"app": "rook-ceph-" + kind}, client.Limit(maxListed))
+		o.failures = list.failures
+		if list.truncated && q.ceph(namespace).failure != nil {
+			o.failures = append(o.failures, newFinding(kind+" daemons").is(Unknown, "only the first %d were checked", len(list.items)))
 		}
 
-		for _, d := range list.Items {
+		for _, d := range list.items {
 			id := d.Labels["ceph_daemon_id"]
 			if d.Name == "rook-ceph-"+kind+"-"+id && (d.Status.ReadyReplicas == 0 || q.downInCeph(namespace, kind, id) != "") {
 				o.ids = append(o.ids, id)
@@ -315,7 +316,7 @@ func (q *inquiry) outage(namespace, kind string) outage {
 // downDaemons explains the daemons of a type that are down.
 func (q *inquiry) downDaemons(namespace, kind string) []*Finding {
 	o := q.outage(namespace, kind)
-	return append(q.daemons(namespace, kind, o.ids), o.readFailure.DependsOn...)
+	return append(q.daemons(namespace, kind, o.ids), o.failures...)
 }
 
 func (q *inquiry) daemons(namespace, kind string, ids []string) []*Finding {
@@ -354,7 +355,7 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 	}
 
 	// An earlier restart is not the cause of a present warning, and must not hide it.
-	if pods := q.daemonPods(namespace, kind, id); f.State == OK && len(pods.pods)+len(pods.readFailure.DependsOn) > 0 {
+	if pods := q.daemonPods(namespace, kind, id); f.State == OK && len(pods.items)+len(pods.failures) > 0 {
 		f.needs(q.recentIncidents("it has not crashed or flapped", pods))
 	}
 	if inCeph.failure != nil {
@@ -511,9 +512,7 @@ func (q *inquiry) markWeightless(f *Finding, namespace string, id int) {
 	f.is(Warning, "has the CRUSH weight 0, so it gets no data")
 	usage := q.memoized("osd df "+namespace, func() []osd.NodeUsage {
 		df, err := osd.New(q.ceph(namespace).commander).DF(q.ctx)
-		if err != nil {
-			f.needs(newFinding("sizes of the OSDs").is(Unknown, "%v", err))
-		}
+		f.needs(failedRead("sizes of the OSDs", err))
 		return df.Nodes
 	})
 
@@ -549,7 +548,7 @@ func (q *inquiry) offlineFilesystems(namespace, own string) (findings []*Finding
 
 	fsmap, err := inCeph.fsmap()
 	if err != nil {
-		return []*Finding{newFinding("filesystems").is(Unknown, "%v", err)}
+		return []*Finding{failedRead("filesystems", err)}
 	}
 
 	for _, other := range fsmap.Filesystems {

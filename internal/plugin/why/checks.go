@@ -354,7 +354,7 @@ func (q *inquiry) withFilesystemChecks(f *Finding, namespace, name string) *Find
 
 	fsmap, err := inCeph.fsmap()
 	if err != nil {
-		return f.needs(newFinding("MDSs").is(Unknown, "%v", err))
+		return f.needs(failedRead("MDSs", err))
 	}
 
 	names := map[string]bool{"fs " + name: true, "module volumes": true}

@@ -66,7 +66,7 @@ func (q *inquiry) pvcAndPods(namespace, name string) *Finding {
 		return f
 	}
 
-	stuck := slices.DeleteFunc(q.podsUsing(f, namespace, name), func(p *corev1.Pod) bool { return !q.stuckStarting(p) })
+	stuck := filter(q.podsUsing(f, namespace, name), q.stuckStarting)
 	if len(stuck) == 0 {
 		return f
 	}
@@ -81,18 +81,9 @@ func (q *inquiry) stuckStarting(p *corev1.Pod) bool {
 }
 
 // podsUsing returns the pods that name a PVC, including those that have ended.
-func (q *inquiry) podsUsing(f *Finding, namespace, pvc string) (users []*corev1.Pod) {
-	all := q.memoized("all pods "+namespace, func() (found podList) {
-		var list corev1.PodList
-		q.list(&found.readFailure, &list, client.InNamespace(namespace), kube.WithEndedPods{})
-		for i := range list.Items {
-			found.pods = append(found.pods, &list.Items[i])
-		}
-		return found
-	})
-
-	f.needs(all.readFailure.DependsOn...)
-	return slices.DeleteFunc(slices.Clone(all.pods), func(p *corev1.Pod) bool { return !slices.Contains(pvcsOf(p), pvc) })
+func (q *inquiry) podsUsing(f *Finding, namespace, pvc string) []*corev1.Pod {
+	all := q.memoized("all pods "+namespace, func() podList { return q.listPods(client.InNamespace(namespace), kube.WithEndedPods{}) })
+	return filter(all.itemsFor(f), func(p *corev1.Pod) bool { return slices.Contains(pvcsOf(p), pvc) })
 }
 
 // pvcsOf returns the names of a pod's PVCs.
@@ -188,9 +179,7 @@ func neededDriver(pvc *corev1.PersistentVolumeClaim) (csiv1.DriverType, string) 
 // classFor returns a Ceph StorageClass that can serve a PVC, or "".
 func (q *inquiry) classFor(f *Finding, pvc *corev1.PersistentVolumeClaim) string {
 	needed, _ := neededDriver(pvc)
-	var classes storagev1.StorageClassList
-	q.list(f, &classes)
-	for _, class := range classes.Items {
+	for _, class := range q.list[*storagev1.StorageClass](&storagev1.StorageClassList{}).itemsFor(f) {
 		if driverType(class.Provisioner) == cmp.Or(needed, csiv1.RBDDriver) {
 			return class.Name
 		}

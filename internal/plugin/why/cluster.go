@@ -151,29 +151,20 @@ func (q *inquiry) wholeCluster(namespace string) *Finding {
 	return f.needs(q.namedDisksWithData(namespace)...).needs(resources, q.stuckPVCs(namespace, explainEach))
 }
 
-// resourceList holds resources of the operator's kinds. readFailure collects the failed reads.
-type resourceList struct {
-	items       []*unstructured.Unstructured
-	readFailure Finding
-}
+type resourceList = listing[*unstructured.Unstructured]
 
 // resourcesOf lists the resources of some kinds in a namespace.
 func (q *inquiry) resourcesOf(namespace string, kinds ...string) (all resourceList) {
 	for _, kind := range kinds {
-		ofKind := q.memoized("resources "+namespace+"/"+kind, func() (found resourceList) {
+		ofKind := q.memoized("resources "+namespace+"/"+kind, func() resourceList {
 			gvk, _ := kindOf(q.Plugin, kind)
 			var list unstructured.UnstructuredList
 			list.SetGroupVersionKind(gvk.GroupVersion().WithKind(kind + "List"))
-			q.list(&found.readFailure, &list, client.InNamespace(namespace))
-
-			for i := range list.Items {
-				found.items = append(found.items, &list.Items[i])
-			}
-			return found
+			return q.list[*unstructured.Unstructured](&list, client.InNamespace(namespace))
 		})
 
 		all.items = append(all.items, ofKind.items...)
-		all.readFailure.needs(ofKind.readFailure.DependsOn...)
+		all.failures = append(all.failures, ofKind.failures...)
 	}
 	return all
 }
@@ -188,7 +179,7 @@ var clusterKinds = []string{
 // troubledResources explains the resources in a cluster's namespace that report a problem, or that the operator has not seen.
 func (q *inquiry) troubledResources(namespace string) *Finding {
 	all := q.resourcesOf(namespace, clusterKinds...)
-	f := newFinding("pools, filesystems, gateways and drivers").needs(all.readFailure.DependsOn...)
+	f := newFinding("pools, filesystems, gateways and drivers").needs(all.failures...)
 
 	var deleted, others []*unstructured.Unstructured
 	for _, obj := range all.items {
@@ -235,7 +226,7 @@ func (q *inquiry) mistakesInResources(namespace string) []*Finding {
 			invalid = append(invalid, q.resource(obj.GetKind(), namespace, obj.GetName()))
 		}
 	}
-	return append(explainFew(slices.Concat(deleted, invalid), (*Finding).problemAsWarning), all.readFailure.DependsOn...)
+	return append(explainFew(slices.Concat(deleted, invalid), (*Finding).problemAsWarning), all.failures...)
 }
 
 // knownDefects notes the defects of the Ceph releases in use. Those of S3 matter only to a cluster with an object store.
@@ -258,10 +249,10 @@ func (q *inquiry) defectsOf(namespace string, area release.Area) (notes []*Findi
 // deniedDaemons explains the daemons that have no pod to look at, because the API server refuses to create it.
 // Ceph reports such OSDs as down, so they need not be listed.
 func (q *inquiry) deniedDaemons(f *Finding, namespace string) []*Finding {
-	denied := slices.DeleteFunc(q.deploymentsExceptPerNode(f, namespace), func(d appsv1.Deployment) bool {
-		return d.Labels[names.ClusterLabel] == "" || diagnose.Deployment(&d, nil) == nil
+	denied := slices.DeleteFunc(q.deploymentsExceptPerNode(f, namespace), func(d *appsv1.Deployment) bool {
+		return d.Labels[names.ClusterLabel] == "" || diagnose.Deployment(d, nil) == nil
 	})
-	return explainFew(denied, func(d appsv1.Deployment) *Finding { return q.deployment(namespace, d.Name) })
+	return explainFew(denied, func(d *appsv1.Deployment) *Finding { return q.deployment(namespace, d.Name) })
 }
 
 // stoppedCluster explains a cluster that is stopping, stopped or starting.
@@ -281,14 +272,13 @@ func stoppedCluster(cl *cephv1.CephCluster) *Finding {
 // other daemons, and asks Ceph which OSDs are down.
 func (q *inquiry) troubledDaemons(f *Finding, namespace string) []*Finding {
 	const daemonType = "ceph_daemon_type"
-	var list corev1.PodList
-	q.list(f, &list, client.InNamespace(namespace), client.HasLabels{daemonType}, client.Limit(maxListed))
-	if list.Continue == "" {
+	list := q.listPods(client.InNamespace(namespace), client.HasLabels{daemonType}, client.Limit(maxListed))
+	if !list.truncated {
 		// An OSD's replacement says more than its pod, whose remedy would request it again.
-		isReplaced := func(pod corev1.Pod) bool {
+		isReplaced := func(pod *corev1.Pod) bool {
 			return hasReplacement(q.cephCluster(namespace), "osd."+pod.Labels[names.OSDIDLabel])
 		}
-		return explainFew(unready(slices.DeleteFunc(list.Items, isReplaced)), q.pod)
+		return explainFew(unready(slices.DeleteFunc(list.itemsFor(f), isReplaced)), q.pod)
 	}
 
 	others, _ := labels.Parse(daemonType + "," + daemonType + "!=osd") // a constant

@@ -132,5 +132,5 @@ func (q *inquiry) deletionsOfStorage(v volume) (findings []*Finding) {
 			findings = append(findings, deletion.problemAsWarning())
 		}
 	}
-	return append(findings, places.readFailure.DependsOn...)
+	return append(findings, places.failures...)
 }

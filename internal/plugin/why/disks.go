@@ -95,15 +95,13 @@ func (q *inquiry) deviceReports(namespace string) []nodeDisks {
 	return q.memoized("device reports "+namespace, func() (all []nodeDisks) {
 		byName, err := reports.StatusMaps(q.ctx, q.Client, namespace)
 		if err != nil {
-			return []nodeDisks{{readFailure: newFinding("device reports").is(Unknown, "%v", err)}}
+			return []nodeDisks{{readFailure: failedRead("device reports", err)}}
 		}
 
 		for _, name := range slices.Sorted(maps.Keys(byName)) {
 			n := nodeDisks{node: reports.Node(byName[name])}
 			n.devices, err = reports.Devices(byName[name])
-			if err != nil {
-				n.readFailure = newFinding("disks of "+n.node).is(Unknown, "%v", err)
-			}
+			n.readFailure = failedRead("disks of "+n.node, err)
 			records, _ := reports.Records(byName[name]) // without them, no disk counts as that of a purged OSD
 			n.purged = q.markPurged(namespace, n.devices, records)
 			all = append(all, n)
@@ -150,7 +148,7 @@ func (q *inquiry) unusedSelectedDisks(namespace string) []*Finding {
 			found = append(found, q.skippedDisks(namespace, n)...)
 		}
 	}
-	return explainFew(found, func(f *Finding) *Finding { return f })
+	return explainFew(found, itself)
 }
 
 // namedDisksWithData warns of the disks that spec.storage lists by name and that hold data. The cluster is Ready without them, but

@@ -28,9 +28,7 @@ const restartController = "kubectl -n {driver namespace} rollout restart deploym
 // events returns an object's events, the latest first.
 func (q *inquiry) events(f *Finding, obj client.Object) []corev1.Event {
 	events, err := q.Events(q.ctx, obj)
-	if err != nil {
-		f.needs(newFinding("Kubernetes").is(Unknown, "%v", err))
-	}
+	f.needs(failedRead("Kubernetes", err))
 	return events
 }
 

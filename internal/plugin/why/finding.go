@@ -102,6 +102,14 @@ func newNote(subject, format string, args ...any) *Finding {
 	return f
 }
 
+// failedRead returns the finding about a subject that could not be read, or nil if err is nil.
+func failedRead(subject string, err error) *Finding {
+	if err == nil {
+		return nil
+	}
+	return newFinding(subject).is(Unknown, "%v", err)
+}
+
 // is sets the state and the message.
 func (f *Finding) is(state State, format string, args ...any) *Finding {
 	f.State = state
@@ -144,7 +152,7 @@ func (f *Finding) setTip(tip advice.Remedy) {
 
 // needs adds findings to the dependencies of f. It ignores those that are nil.
 func (f *Finding) needs(others ...*Finding) *Finding {
-	f.DependsOn = append(f.DependsOn, slices.DeleteFunc(slices.Clone(others), func(o *Finding) bool { return o == nil })...)
+	f.DependsOn = append(f.DependsOn, withoutNil(others)...)
 	return f
 }
 

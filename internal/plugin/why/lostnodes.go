@@ -81,7 +81,7 @@ func (q *inquiry) attachments(v volume, pv *corev1.PersistentVolume) []*Finding 
 		return index{byVolume, err}
 	})
 	if attached.err != nil {
-		return []*Finding{newFinding("VolumeAttachments").is(Unknown, "%v", attached.err)}
+		return []*Finding{failedRead("VolumeAttachments", attached.err)}
 	}
 
 	var found []*Finding
@@ -91,11 +91,9 @@ func (q *inquiry) attachments(v volume, pv *corev1.PersistentVolume) []*Finding 
 			f = newFinding("attachment to node "+a.Spec.NodeName).setFromMessage(Problem, "is not released", failure.Message, v,
 				advice.Do("keep the VolumeAttachment, and restart the driver's controller").Command(restartController))
 		}
-		if f != nil {
-			found = append(found, f)
-		}
+		found = append(found, f)
 	}
-	return explainFew(found, func(f *Finding) *Finding { return f })
+	return explainFew(withoutNil(found), itself)
 }
 
 // attachment explains the attachment of a volume to the node with this name. It returns nil if that node is Ready and not in

@@ -41,10 +41,7 @@ func (q *inquiry) pools(namespace string, match poolFilter) (findings []*Finding
 			findings = append(findings, q.pool(namespace, p.Name).nilIfOK())
 		}
 	}
-	if outdated := inCeph.outdatedMap(); outdated != nil {
-		findings = append(findings, outdated)
-	}
-	return findings
+	return append(findings, inCeph.outdatedMap())
 }
 
 // pool explains a pool, with the health checks that concern it.
@@ -85,10 +82,7 @@ func (q *inquiry) missingPool(f *Finding, namespace, name string) *Finding {
 		return f.is(Unknown, "did not exist %s ago", inCeph.osdMapAge).needs(q.blockPool(f, namespace, name))
 	}
 
-	var names []string
-	for _, p := range inCeph.osdMap.Pools {
-		names = append(names, p.Name)
-	}
+	names := mapped(inCeph.osdMap.Pools, func(p osd.Pool) string { return p.Name })
 	f.absent = true
 	return f.is(Problem, "does not exist; Ceph has %s", cmp.Or(kit.Few(names), "no pools")).
 		suggest(advice.Do("create the pool, for example as a CephBlockPool in namespace %s", namespace)).
@@ -164,11 +158,9 @@ func (q *inquiry) ownerOf(f *Finding, namespace string, p osd.Pool) advice.Text 
 
 // blockPoolName returns the name of a pool's CephBlockPool, or "".
 func (q *inquiry) blockPoolName(f *Finding, namespace, pool string) string {
-	var list cephv1.CephBlockPoolList
-	q.list(f, &list, client.InNamespace(namespace))
-	for i := range list.Items {
-		if blocknames.Pool(&list.Items[i]) == pool {
-			return list.Items[i].Name
+	for _, blockPool := range q.list[*cephv1.CephBlockPool](&cephv1.CephBlockPoolList{}, client.InNamespace(namespace)).itemsFor(f) {
+		if blocknames.Pool(blockPool) == pool {
+			return blockPool.Name
 		}
 	}
 	return ""
@@ -193,7 +185,7 @@ func (q *inquiry) placementGroups(namespace string, pool osd.Pool) *Finding {
 
 	outage := q.outage(namespace, "osd")
 	down := ofThisPool(outage.ids)
-	f.needs(q.daemons(namespace, "osd", down)...).needs(outage.readFailure.DependsOn...)
+	f.needs(q.daemons(namespace, "osd", down)...).needs(outage.failures...)
 	if mgr := q.mgrProblem(namespace); mgr != nil {
 		return f.is(Unknown, "only a mgr knows the state of its PGs").needs(mgr.problemAsWarning())
 	}
@@ -261,12 +253,7 @@ func (q *inquiry) explainUncleanPGs(f *Finding, namespace string, pool osd.Pool,
 }
 
 // asWarnings applies problemAsWarning to each finding.
-func asWarnings(findings []*Finding) (warnings []*Finding) {
-	for _, f := range findings {
-		warnings = append(warnings, f.problemAsWarning())
-	}
-	return warnings
-}
+func asWarnings(findings []*Finding) []*Finding { return mapped(findings, (*Finding).problemAsWarning) }
 
 // asCausesOf returns copies of causes in which each warning has the given state, which is that of their effect. An OSD that
 // is out is a warning by itself, but a problem if it makes a pool block I/O.
@@ -324,14 +311,11 @@ func (q *inquiry) hiddenShortages(namespace string) []*Finding {
 // domainShortages warns of the matching pools that lack failure domains.
 func (q *inquiry) domainShortages(namespace string, match poolFilter) (findings []*Finding) {
 	for _, p := range q.ceph(namespace).usersPoolsFirst() {
-		if !match(p.Name, p.Applications) {
-			continue
-		}
-		if f := q.domainShortage(namespace, p, Warning); f != nil {
-			findings = append(findings, f)
+		if match(p.Name, p.Applications) {
+			findings = append(findings, q.domainShortage(namespace, p, Warning))
 		}
 	}
-	return findings
+	return withoutNil(findings)
 }
 
 // IsCephsOwnPool reports whether a pool holds no data of users, such as .mgr. Ceph reserves the names with a leading dot.
@@ -339,15 +323,9 @@ func IsCephsOwnPool(name string) bool { return strings.HasPrefix(name, ".") }
 
 // usersPoolsFirst returns all pools, with Ceph's own at the end. The first pool of a list often stands for the others.
 func (s *cephState) usersPoolsFirst() []osd.Pool {
-	var users, own []osd.Pool
-	for _, p := range s.osdMap.Pools {
-		if IsCephsOwnPool(p.Name) {
-			own = append(own, p)
-		} else {
-			users = append(users, p)
-		}
-	}
-	return append(users, own...)
+	isOwn := func(p osd.Pool) bool { return IsCephsOwnPool(p.Name) }
+	users := slices.DeleteFunc(slices.Clone(s.osdMap.Pools), isOwn)
+	return append(users, filter(s.osdMap.Pools, isOwn)...)
 }
 
 // pgCount counts the PGs of a pool that serve no I/O, and those that do but are not clean.
@@ -399,7 +377,7 @@ func (q *inquiry) uncleanPools(namespace string) []*Finding {
 	}
 	pgs, err := inCeph.pgs()
 	if err != nil {
-		return []*Finding{newFinding("pools").is(Unknown, "%v", err)}
+		return []*Finding{failedRead("pools", err)}
 	}
 
 	unclean := slices.DeleteFunc(inCeph.usersPoolsFirst(), func(p osd.Pool) bool {

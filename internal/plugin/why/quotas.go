@@ -122,7 +122,7 @@ func (q *inquiry) groupQuota(namespace string, group fs.Group) *Finding {
 
 	info, err := group.Info(q.ctx, mgr)
 	if err != nil {
-		return newFinding(subject).is(Unknown, "%v", err)
+		return failedRead(subject, err)
 	}
 	if info == nil || info.Quota == 0 {
 		return nil
@@ -149,7 +149,7 @@ func (q *inquiry) subvolumeQuota(namespace string, group fs.Group, subvolume str
 		return newFinding(subject).is(Unknown, "not checked, because filesystem %s has no subvolume %s in group %s", group.FS, subvolume, group.Name)
 	}
 	if err != nil {
-		return newFinding(subject).is(Unknown, "%v", err)
+		return failedRead(subject, err)
 	}
 	if info.Quota == 0 {
 		return nil
@@ -228,16 +228,13 @@ func (q *inquiry) askGateway(key client.ObjectKey, ask func(context.Context, gat
 
 	site, err := bucketnames.SiteOf(q.ctx, q.Client, &store)
 	if err != nil {
-		return []*Finding{newFinding(subject).is(Unknown, "%v", err)}
+		return []*Finding{failedRead(subject, err)}
 	}
 
 	ctx, cancel := context.WithTimeout(q.ctx, gatewayTimeout)
 	defer cancel()
 	findings, err := ask(ctx, gateway{site: *site, runner: q.ToolRunner(key.Namespace), claimOf: q.claimOfUser})
-	if err != nil {
-		return append(findings, newFinding(subject).is(Unknown, "%v", err))
-	}
-	return findings
+	return append(findings, failedRead(subject, err))
 }
 
 // claimOfUser returns the bucket claim to which a generated S3 user belongs now. That need not be the claim in the user's

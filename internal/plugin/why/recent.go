@@ -37,14 +37,6 @@ func (q *inquiry) ago(t time.Time) string {
 	return duration.HumanDuration(max(q.Now().Sub(t), 0)) + " ago"
 }
 
-// podList is a cached list of pods. readFailure collects the failed reads.
-type podList struct {
-	pods        []*corev1.Pod
-	readFailure Finding
-	// truncated means that more than maxListed pods match.
-	truncated bool
-}
-
 // livePods lists the pods that match a label selector and are not being deleted. A selector with an invalid name matches
 // none.
 func (q *inquiry) livePods(namespace, selector string) podList {
@@ -54,14 +46,8 @@ func (q *inquiry) livePods(namespace, selector string) podList {
 			return found
 		}
 
-		var list corev1.PodList
-		q.list(&found.readFailure, &list, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: parsed}, client.Limit(maxListed))
-		found.truncated = list.Continue != ""
-		for i := range list.Items {
-			if pod := &list.Items[i]; pod.DeletionTimestamp == nil {
-				found.pods = append(found.pods, pod)
-			}
-		}
+		found = q.listPods(client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: parsed}, client.Limit(maxListed))
+		found.items = filter(found.items, func(pod *corev1.Pod) bool { return pod.DeletionTimestamp == nil })
 		return found
 	})
 }
@@ -75,7 +61,7 @@ func (q *inquiry) daemonPods(namespace, kind string, ids ...string) podList {
 
 // daemonPod returns the pod of a daemon, or nil if there is none or it is unreadable.
 func (q *inquiry) daemonPod(namespace, kind, id string) *corev1.Pod {
-	if pods := q.daemonPods(namespace, kind, id).pods; len(pods) > 0 {
+	if pods := q.daemonPods(namespace, kind, id).items; len(pods) > 0 {
 		return pods[0]
 	}
 	return nil
@@ -117,31 +103,24 @@ func (q *inquiry) recentIncidents(okMessage string, lists ...podList) *Finding {
 	f := newFinding("last hour")
 	var found []*Finding
 	for _, list := range lists {
-		f.needs(list.readFailure.DependsOn...)
-		for _, pod := range list.pods {
+		for _, pod := range list.itemsFor(f) {
 			// A flapping OSD restarts too, as a consequence.
-			if trouble := cmp.Or(q.flapping(pod), q.restarted(pod)); trouble != nil {
-				found = append(found, trouble)
-			}
+			found = append(found, cmp.Or(q.flapping(pod), q.restarted(pod)))
 		}
 	}
 
-	if len(found) == 0 && len(f.DependsOn) == 0 {
+	worstFirst := newFinding("").needs(found...).problemsFirst().DependsOn
+	if len(worstFirst) == 0 && len(f.DependsOn) == 0 {
 		return f.is(OK, "%s", okMessage)
 	}
-
-	worstFirst := newFinding("").needs(found...).problemsFirst().DependsOn
-	return f.needs(explainFew(worstFirst, func(f *Finding) *Finding { return f })...)
+	return f.needs(explainFew(worstFirst, itself)...)
 }
 
 // clusterIncidents explains the recent restarts and flaps of all daemons. Ceph must have answered.
 func (q *inquiry) clusterIncidents(namespace string) *Finding {
 	others := q.livePods(namespace, "ceph_daemon_type,ceph_daemon_type!=osd")
 	f := q.recentIncidents("no daemon has crashed or flapped", others, q.recentOSDPods(namespace))
-	if err := q.ceph(namespace).logError; err != nil {
-		f.needs(newFinding("slow requests").is(Unknown, "%v", err))
-	}
-	return f
+	return f.needs(failedRead("slow requests", q.ceph(namespace).logError))
 }
 
 // restarted explains a ready pod whose container has ended lately, or returns nil.
@@ -191,7 +170,7 @@ func (q *inquiry) recentOSDPods(namespace string) podList {
 
 // flappingOSDs returns the IDs of the OSDs that are flapping now.
 func (q *inquiry) flappingOSDs(namespace string) (ids []string) {
-	for _, pod := range q.recentOSDPods(namespace).pods {
+	for _, pod := range q.recentOSDPods(namespace).items {
 		if f := q.flapping(pod); f != nil && f.State == Problem {
 			ids = append(ids, pod.Labels["ceph_daemon_id"])
 		}

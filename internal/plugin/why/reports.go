@@ -195,7 +195,7 @@ func (q *inquiry) explainReport(cl *cephv1.CephCluster, r cephv1.Problem) *Findi
 	// The cases for a reason come before those for a type, because they are more specific.
 	switch {
 	case r.Type == names.ConditionOSDReplacement, r.Type == names.ConditionOSDRemoval:
-		f.needs(q.replacements(cl, func(f *Finding) *Finding { return f })...)
+		f.needs(q.replacements(cl, itself)...)
 	case hasCause(r), r.Type == names.ComponentNodeDaemons:
 		return f
 	case r.Reason == "NoOSDs":

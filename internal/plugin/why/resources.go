@@ -333,21 +333,19 @@ func poolsOfFilesystem(name string) poolFilter {
 }
 
 // deploymentsExceptPerNode returns the Deployments of a namespace, without those of which there is one for each disk or node.
-func (q *inquiry) deploymentsExceptPerNode(f *Finding, namespace string) []appsv1.Deployment {
-	var list appsv1.DeploymentList
+func (q *inquiry) deploymentsExceptPerNode(f *Finding, namespace string) []*appsv1.Deployment {
 	few, _ := labels.Parse("app notin (rook-ceph-osd, rook-ceph-crashcollector, rook-ceph-exporter)") // a constant
-	q.list(f, &list, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: few})
-	return list.Items
+	return q.list[*appsv1.Deployment](&appsv1.DeploymentList{}, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: few}).itemsFor(f)
 }
 
 // withDeployments adds the Deployments of a resource, and the recent restarts of their pods, to the dependencies of f.
 func (q *inquiry) withDeployments(f *Finding, owner client.Object) *Finding {
-	owned := slices.DeleteFunc(q.deploymentsExceptPerNode(f, owner.GetNamespace()), func(d appsv1.Deployment) bool {
-		return !names.OwnedBy(&d, kit.KindOf(owner), owner)
+	owned := slices.DeleteFunc(q.deploymentsExceptPerNode(f, owner.GetNamespace()), func(d *appsv1.Deployment) bool {
+		return !names.OwnedBy(d, kit.KindOf(owner), owner)
 	})
 
 	// While a ready resource has a pod that serves, a Deployment that lacks others is only a warning.
-	serving := f.State == OK && slices.ContainsFunc(owned, func(d appsv1.Deployment) bool { return d.Status.ReadyReplicas > 0 })
+	serving := f.State == OK && slices.ContainsFunc(owned, func(d *appsv1.Deployment) bool { return d.Status.ReadyReplicas > 0 })
 	for _, d := range owned {
 		switch finding := *q.deployment(d.Namespace, d.Name); {
 		case serving:

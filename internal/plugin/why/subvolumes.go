@@ -62,7 +62,7 @@ func (q *inquiry) provisionedVolume(group fs.Group, name string) (owner *corev1.
 		}
 	})
 	if err != nil {
-		return nil, newFinding("Kubernetes").is(Unknown, "%v", err)
+		return nil, failedRead("Kubernetes", err)
 	}
 	return owner, nil
 }

@@ -26,15 +26,15 @@ type Placement struct {
 	survival.Cluster
 	// Unknown names what is missing from Cluster, such as "the nodes' zones".
 	Unknown []string
-	// readFailure collects the failed reads.
-	readFailure Finding
+	// failures has the failed reads.
+	failures []*Finding
 }
 
 // checkRead records that the placement lacks something if its read has failed.
-func (p *Placement) checkRead(what string, readFailure Finding) {
-	if len(readFailure.DependsOn) > 0 {
+func (p *Placement) checkRead(what string, failures ...*Finding) {
+	if failures = withoutNil(failures); len(failures) > 0 {
 		p.Unknown = append(p.Unknown, what)
-		p.readFailure.needs(readFailure.DependsOn...)
+		p.failures = append(p.failures, failures...)
 	}
 }
 
@@ -54,23 +54,22 @@ func (q *inquiry) placement(cl *cephv1.CephCluster) *Placement {
 		q.locatePortableOSDs(p, cl.Namespace)
 
 		pods := q.livePods(cl.Namespace, "app in (rook-ceph-mon, rook-ceph-mds, rook-ceph-rgw), !"+names.MonCanaryLabel)
-		p.checkRead("the daemons' nodes", pods.readFailure)
-		p.locateMons(inCeph.status, pods.pods)
-		p.locateServers(names.MDS, pods.pods, func(filesystem string) int { return p.activeMDSs(inCeph, filesystem) })
-		p.locateServers(names.RGW, pods.pods, func(string) int { return 1 })
+		p.checkRead("the daemons' nodes", pods.failures...)
+		p.locateMons(inCeph.status, pods.items)
+		p.locateServers(names.MDS, pods.items, func(filesystem string) int { return p.activeMDSs(inCeph, filesystem) })
+		p.locateServers(names.RGW, pods.items, func(string) int { return 1 })
 		return p
 	})
 }
 
 func (q *inquiry) locateNodes(p *Placement, zoneLabel string) {
-	var readFailure Finding
 	var list metav1.PartialObjectMetadataList
 	list.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("NodeList"))
-	q.list(&readFailure, &list)
-	p.checkRead("the nodes' zones", readFailure)
+	nodes := q.list[*metav1.PartialObjectMetadata](&list)
+	p.checkRead("the nodes' zones", nodes.failures...)
 
 	p.Nodes = map[string]survival.Node{}
-	for _, item := range list.Items {
+	for _, item := range nodes.items {
 		node := survival.Node{Name: item.Name, Zone: zones.Bucket(item.Labels[zoneLabel])}
 		p.Nodes[item.Name] = node
 		if hostname := item.Labels[corev1.LabelHostname]; hostname != "" {
@@ -82,13 +81,13 @@ func (q *inquiry) locateNodes(p *Placement, zoneLabel string) {
 // locatePortableOSDs finds the nodes of the OSDs whose CRUSH host is their PVC. Several of them can run on one node.
 func (q *inquiry) locatePortableOSDs(p *Placement, namespace string) {
 	portable := q.livePods(namespace, "app=rook-ceph-osd, portable=true")
-	p.checkRead("the portable OSDs' nodes", portable.readFailure)
+	p.checkRead("the portable OSDs' nodes", portable.failures...)
 	if portable.truncated {
 		p.Unknown = append(p.Unknown, "the nodes of more than "+strconv.Itoa(maxListed)+" portable OSDs")
 	}
 
 	p.Portable = map[int]string{}
-	for _, pod := range portable.pods {
+	for _, pod := range portable.items {
 		if id, err := strconv.Atoi(pod.Labels[names.OSDIDLabel]); err == nil {
 			p.Portable[id] = pod.Spec.NodeName
 		}
@@ -134,9 +133,8 @@ func (p *Placement) locateServers(kind names.DaemonType, pods []*corev1.Pod, nee
 // activeMDSs returns the number of a filesystem's ranks, each of which needs an MDS. That is at least 1.
 func (p *Placement) activeMDSs(inCeph *cephState, filesystem string) int {
 	fsmap, err := inCeph.fsmap()
-	if err != nil {
-		p.checkRead("the ranks of filesystem "+filesystem, *newFinding("").needs(newFinding("filesystems").is(Unknown, "%v", err)))
-	}
+	p.checkRead("the ranks of filesystem "+filesystem, failedRead("filesystems", err))
+
 	for _, other := range fsmap.Filesystems {
 		if other.MDSMap.FSName == filesystem {
 			return max(len(other.MDSMap.In), 1)
@@ -161,7 +159,7 @@ func (q *inquiry) shortfalls(cl *cephv1.CephCluster) (findings []*Finding) {
 		}
 		findings = append(findings, shortfall(cl, loss))
 	}
-	return append(findings, placement.readFailure.DependsOn...)
+	return append(findings, placement.failures...)
 }
 
 // shortfall explains a loss that is worse than the spec asks for.

@@ -368,31 +368,23 @@ func (q *inquiry) profile(v volume) *Finding {
 	return f.needs(q.setupOfCSI(v.Cluster))
 }
 
-// driverList holds the Drivers of all namespaces. readFailure collects the failed reads.
-type driverList struct {
-	csiv1.DriverList
-	readFailure Finding
-}
-
-func (q *inquiry) drivers() driverList {
-	return q.memoized("drivers", func() (all driverList) {
-		q.list(&all.readFailure, &all.DriverList)
-		return all
-	})
+// drivers lists the Drivers of all namespaces.
+func (q *inquiry) drivers() listing[*csiv1.Driver] {
+	return q.memoized("drivers", func() listing[*csiv1.Driver] { return q.list[*csiv1.Driver](&csiv1.DriverList{}) })
 }
 
 // driverNamed returns a Driver, or nil if there is none or it is unreadable.
 func (q *inquiry) driverNamed(name string) *csiv1.Driver {
-	all := q.drivers().Items
-	if i := slices.IndexFunc(all, func(d csiv1.Driver) bool { return d.Name == name }); i >= 0 {
-		return &all[i]
+	all := q.drivers().items
+	if i := slices.IndexFunc(all, func(d *csiv1.Driver) bool { return d.Name == name }); i >= 0 {
+		return all[i]
 	}
 	return nil
 }
 
 // driver explains the pods of a driver that a volume needs.
 func (q *inquiry) driver(v volume) *Finding {
-	f := newFinding("CSI driver " + v.Driver).needs(q.drivers().readFailure.DependsOn...)
+	f := newFinding("CSI driver " + v.Driver).needs(q.drivers().failures...)
 	if len(f.DependsOn) > 0 {
 		return f.is(Unknown, "not checked")
 	}
@@ -403,10 +395,7 @@ func (q *inquiry) driver(v volume) *Finding {
 			return f.is(Unknown, "not managed by Castellan")
 		}
 
-		var names []string
-		for _, d := range q.drivers().Items {
-			names = append(names, d.Name)
-		}
+		names := mapped(q.drivers().items, (*csiv1.Driver).GetName)
 		remedy := advice.Do("install a driver of this name").Guide("guides/csi-drivers.md")
 		if v.PV == "" {
 			remedy = remedy.Then("or correct the provisioner {where}")
@@ -428,11 +417,11 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 		options = append(options, client.MatchingFields{"spec.nodeName": node})
 	}
 
-	var pods corev1.PodList
-	if !q.list(f, &pods, options...) {
-		return f
+	pods := q.listPods(options...)
+	if pods.failed() {
+		return f.needs(pods.failures...)
 	}
-	if len(pods.Items) == 0 {
+	if len(pods.items) == 0 {
 		f.absent = true
 		return f.is(Problem, "has no node plugin on %s", cmp.Or(node, "any node")).
 			suggest(advice.Do("let its tolerations and affinity include %s: set them in operatorConfig.driverSpecDefaults.nodePlugin of the chart ceph-csi-drivers, "+
@@ -440,12 +429,14 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 	}
 
 	// A node plugin that has registered with the wrong kubelet directory is ready all the same.
-	failing := slices.DeleteFunc(pointers(pods.Items), func(p *corev1.Pod) bool { return plugin.PodReady(p) && q.registered(f, driver.Name, p.Spec.NodeName) })
+	failing := slices.DeleteFunc(slices.Clone(pods.items), func(p *corev1.Pod) bool {
+		return plugin.PodReady(p) && q.registered(f, driver.Name, p.Spec.NodeName)
+	})
 	if len(failing) == 0 {
-		return f.is(OK, "its node plugin is ready on %s", cmp.Or(node, fmt.Sprintf("%d nodes", len(pods.Items))))
+		return f.is(OK, "its node plugin is ready on %s", cmp.Or(node, fmt.Sprintf("%d nodes", len(pods.items))))
 	}
 
-	plugins := newFinding("node plugins").is(Problem, "%d of %d are not ready", len(failing), len(pods.Items))
+	plugins := newFinding("node plugins").is(Problem, "%d of %d are not ready", len(failing), len(pods.items))
 	plugins.needs(explainFew(failing, func(p *corev1.Pod) *Finding {
 		if !plugin.PodReady(p) {
 			return q.pod(p)
@@ -455,7 +446,7 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 	})...)
 
 	// The volume can still be mounted on the other nodes.
-	if len(failing) < len(pods.Items) {
+	if len(failing) < len(pods.items) {
 		plugins = plugins.problemAsWarning()
 	}
 	return f.needs(plugins)
@@ -464,33 +455,23 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 // registered reports whether a node's kubelet knows a driver. If that cannot be read, it says so in f and returns true.
 func (q *inquiry) registered(f *Finding, driver, node string) bool {
 	type index struct {
-		drivers     map[[2]string]bool
-		readFailure Finding
+		drivers  map[string][]storagev1.CSINodeDriver
+		failures []*Finding
 	}
 	all := q.memoized("csinodes", func() index {
-		found := index{drivers: map[[2]string]bool{}}
-		var list storagev1.CSINodeList
-		q.list(&found.readFailure, &list)
-		for _, n := range list.Items {
-			for _, d := range n.Spec.Drivers {
-				found.drivers[[2]string{n.Name, d.Name}] = true
-			}
+		list := q.list[*storagev1.CSINode](&storagev1.CSINodeList{})
+		byNode := map[string][]storagev1.CSINodeDriver{}
+		for _, n := range list.items {
+			byNode[n.Name] = n.Spec.Drivers
 		}
-		return found
+		return index{byNode, list.failures}
 	})
 
-	if readFailure := all.readFailure.DependsOn; len(readFailure) > 0 {
-		if !slices.Contains(f.DependsOn, readFailure[0]) {
-			f.needs(readFailure...)
-		}
-		return true
+	if len(all.failures) == 0 {
+		return slices.ContainsFunc(all.drivers[node], func(d storagev1.CSINodeDriver) bool { return d.Name == driver })
 	}
-	return all.drivers[[2]string{node, driver}]
-}
-
-func pointers(pods []corev1.Pod) (all []*corev1.Pod) {
-	for i := range pods {
-		all = append(all, &pods[i])
+	if !slices.Contains(f.DependsOn, all.failures[0]) {
+		f.needs(all.failures...)
 	}
-	return all
+	return true
 }

@@ -26,7 +26,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/advice"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -243,38 +242,6 @@ func (q *inquiry) unlessCircular(f *Finding, explain func()) *Finding {
 	defer delete(q.cache, key)
 	explain()
 	return f
-}
-
-// list fills a list. If the read fails, it adds that failure to the dependencies of f, and returns false.
-//
-// A cached list has no single finding to report to. It passes an empty Finding, usually named readFailure, and each user of
-// the list copies the DependsOn of that Finding.
-func (q *inquiry) list(f *Finding, into client.ObjectList, opts ...client.ListOption) bool {
-	err := q.Client.List(q.ctx, into, opts...)
-	if err != nil && !meta.IsNoMatchError(err) {
-		f.needs(newFinding("Kubernetes").is(Unknown, "%v", err))
-		return false
-	}
-	kube.FilterPods(into, opts...)
-	return true
-}
-
-// explainFew explains each item of a short list. Of more than maxFollowed items it explains only the first few, and adds a
-// finding that counts the others.
-func explainFew[T any](items []T, explain func(T) *Finding) (findings []*Finding) {
-	followed := items
-	if len(items) > maxFollowed {
-		followed = items[:maxExamples]
-	}
-
-	for _, item := range followed {
-		findings = append(findings, explain(item))
-	}
-
-	if more := len(items) - len(followed); more > 0 {
-		findings = append(findings, &Finding{Subject: fmt.Sprintf("%d more like these", more), State: Unknown, Message: "not followed", skipped: true})
-	}
-	return findings
 }
 
 // Complete returns the subjects, or the beginnings of subjects, that start with prefix.

@@ -86,26 +86,27 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 	f := q.node(name, reportCordon)
 
 	// A node that is down or under pressure is itself the cause, so its pods are not followed.
-	var pods corev1.PodList
-	unhealthy := f.State != OK && !f.cordoned
-	if unhealthy || !q.list(f, &pods, client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": name}) {
+	if f.State != OK && !f.cordoned {
 		return f
+	}
+	pods := q.listPods(client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": name})
+	if pods.failed() {
+		return f.needs(pods.failures...)
 	}
 
 	if f.State == OK {
 		f.needs(asWarnings(q.reported(q.clusterNamespaceFor(q.target.Namespace), about("node/"+name)))...)
-		f.needs(q.runningDaemons(pods.Items)...).needs(q.unreadyPods(pods.Items)...).needs(q.podsAwaiting(f, name)...)
+		f.needs(q.runningDaemons(pods.items)...).needs(q.unreadyPods(pods.items)...).needs(q.podsAwaiting(f, name)...)
 		return f.needs(q.disksOfNode(name)...).needs(q.driversOfNode(name)...)
 	}
 
 	// The node is cordoned, so the question is what holds up its drain.
-	for _, pod := range pods.Items {
-		budgets := q.memoized("budgets "+pod.Namespace, func() (list policyv1.PodDisruptionBudgetList) {
-			q.list(f, &list, client.InNamespace(pod.Namespace))
-			return list
+	for _, pod := range pods.items {
+		budgets := q.memoized("budgets "+pod.Namespace, func() []*policyv1.PodDisruptionBudget {
+			return q.list[*policyv1.PodDisruptionBudget](&policyv1.PodDisruptionBudgetList{}, client.InNamespace(pod.Namespace)).itemsFor(f)
 		})
 
-		for _, pdb := range budgets.Items {
+		for _, pdb := range budgets {
 			selector, err := metav1.LabelSelectorAsSelector(pdb.Spec.Selector)
 			covers := err == nil && selector.Matches(labels.Set(pod.Labels))
 			if covers && pdb.Status.DisruptionsAllowed == 0 {
@@ -124,9 +125,9 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 // driversOfNode explains the node plugins on a node that have something to report. A node need not have any.
 func (q *inquiry) driversOfNode(node string) []*Finding {
 	all := q.drivers()
-	found := slices.Clone(all.readFailure.DependsOn)
-	for i := range all.Items {
-		if f := q.withNodePlugins(newFinding("CSI driver "+all.Items[i].Name), &all.Items[i], node); !f.absent {
+	found := slices.Clone(all.failures)
+	for _, driver := range all.items {
+		if f := q.withNodePlugins(newFinding("CSI driver "+driver.Name), driver, node); !f.absent {
 			found = append(found, f.nilIfOK())
 		}
 	}
@@ -135,7 +136,7 @@ func (q *inquiry) driversOfNode(node string) []*Finding {
 
 // unreadyPods explains the pods that are not ready. For a flapping OSD it reports the flapping instead, because the pod's
 // restarts only result from that.
-func (q *inquiry) unreadyPods(pods []corev1.Pod) []*Finding {
+func (q *inquiry) unreadyPods(pods []*corev1.Pod) []*Finding {
 	return explainFew(unready(pods), func(pod *corev1.Pod) *Finding {
 		if flap := q.flapping(pod); flap != nil && flap.State == Problem {
 			return flap
@@ -147,13 +148,10 @@ func (q *inquiry) unreadyPods(pods []corev1.Pod) []*Finding {
 // podsAwaiting explains the Ceph pods that must run on a node and are not scheduled.
 func (q *inquiry) podsAwaiting(f *Finding, name string) []*Finding {
 	var node corev1.Node
-	var pods corev1.PodList
-	_, found := q.get("Node", "", name, &node)
-	if !found || !q.list(f, &pods, client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": ""}) {
-		return nil
-	}
+	q.get("Node", "", name, &node) // if this fails, the node has no label that a pod could select
 
-	return explainFew(slices.DeleteFunc(unready(pods.Items), func(pod *corev1.Pod) bool {
+	pending := q.listPods(client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": ""}).itemsFor(f)
+	return explainFew(slices.DeleteFunc(unready(pending), func(pod *corev1.Pod) bool {
 		host := pod.Spec.NodeSelector[corev1.LabelHostname]
 		return host == "" || host != node.Labels[corev1.LabelHostname]
 	}), q.pod)
@@ -167,25 +165,20 @@ func (q *inquiry) disksOfNode(node string) (found []*Finding) {
 	}
 
 	for _, n := range q.deviceReports(namespace) {
-		if n.node != node && n.node != "" {
-			continue
-		}
-		for _, disk := range q.skippedDisks(namespace, n) {
-			found = append(found, disk.problemAsWarning())
+		if n.node == node || n.node == "" {
+			found = append(found, asWarnings(q.skippedDisks(namespace, n))...)
 		}
 	}
 	return found
 }
 
 // runningDaemons explains the daemons whose pods are ready, and of which there is something to report.
-func (q *inquiry) runningDaemons(pods []corev1.Pod) []*Finding {
+func (q *inquiry) runningDaemons(pods []*corev1.Pod) []*Finding {
 	troubled := newFinding("")
-	for i := range pods {
-		if plugin.PodReady(&pods[i]) {
-			troubled.needs(q.troubledDaemon(&pods[i]))
-		}
+	for _, pod := range filter(pods, plugin.PodReady) {
+		troubled.needs(q.troubledDaemon(pod))
 	}
-	return explainFew(troubled.withInheritedStates().problemsFirst().DependsOn, func(f *Finding) *Finding { return f })
+	return explainFew(troubled.withInheritedStates().problemsFirst().DependsOn, itself)
 }
 
 // budgetUse returns who holds a cluster's disruption budget and who waits for it, after a colon, or "".
@@ -198,19 +191,10 @@ func (q *inquiry) budgetUse(namespace string) string {
 
 // troubledPods explains the matching pods that are neither ready nor completed.
 func (q *inquiry) troubledPods(f *Finding, opts ...client.ListOption) []*Finding {
-	var pods corev1.PodList
-	q.list(f, &pods, opts...)
-	return explainFew(unready(pods.Items), q.pod)
+	return explainFew(unready(q.listPods(opts...).itemsFor(f)), q.pod)
 }
 
-func unready(pods []corev1.Pod) (found []*corev1.Pod) {
-	for i := range pods {
-		if p := &pods[i]; plugin.PodTroubled(p) {
-			found = append(found, p)
-		}
-	}
-	return found
-}
+func unready(pods []*corev1.Pod) []*corev1.Pod { return filter(pods, plugin.PodTroubled) }
 
 // pod explains a pod, its node and its PVCs.
 func (q *inquiry) pod(p *corev1.Pod) *Finding {
@@ -390,21 +374,30 @@ func (q *inquiry) podProblem(f *Finding, pod *corev1.Pod) {
 		q.withDiskOfOSD(f, pod, id)
 	}
 
-	// Add the pod's node. A pod that is not scheduled has one only if its nodeSelector names a host.
-	var nodes corev1.NodeList
-	switch host := pod.Spec.NodeSelector[corev1.LabelHostname]; {
-	case pod.Spec.NodeName != "":
-		f.needs(q.node(pod.Spec.NodeName, ignoreCordon).nilIfOK())
-	case host == "" || !q.list(f, &nodes, client.MatchingLabels{corev1.LabelHostname: host}):
-		return
-	case len(nodes.Items) == 0 && pod.Labels[names.ClusterLabel] == "":
-		f.needs(newFinding("Node "+host).is(Problem, "does not exist").suggest(advice.Do("add it again, or change the nodeSelector in the pod's template")))
-	case len(nodes.Items) == 0:
-		f.needs(newFinding("Node "+host).is(Problem, "does not exist").
-			suggest(addOrRemoveNode(pod.Namespace, host)))
-	default:
-		f.needs(cmp.Or(q.node(nodes.Items[0].Name, reportCordon).nilIfOK(), untoleratedTaint(&nodes.Items[0], pod)))
+	f.needs(q.troubledNode(pod))
+}
+
+// troubledNode explains what is wrong with the node of a pod, or returns nil. A pod that is not scheduled has a node only if its
+// nodeSelector names a host.
+func (q *inquiry) troubledNode(pod *corev1.Pod) *Finding {
+	if pod.Spec.NodeName != "" {
+		return q.node(pod.Spec.NodeName, ignoreCordon).nilIfOK()
 	}
+	host := pod.Spec.NodeSelector[corev1.LabelHostname]
+	if host == "" {
+		return nil
+	}
+
+	absent := newFinding("Node "+host).is(Problem, "does not exist")
+	switch nodes := q.list[*corev1.Node](&corev1.NodeList{}, client.MatchingLabels{corev1.LabelHostname: host}); {
+	case nodes.failed():
+		return nodes.failures[0]
+	case len(nodes.items) > 0:
+		return cmp.Or(q.node(nodes.items[0].Name, reportCordon).nilIfOK(), untoleratedTaint(nodes.items[0], pod))
+	case pod.Labels[names.ClusterLabel] == "":
+		return absent.suggest(advice.Do("add it again, or change the nodeSelector in the pod's template"))
+	}
+	return absent.suggest(addOrRemoveNode(pod.Namespace, host))
 }
 
 // operatorsRemedyForOSD returns what the operator advises for the OSD of a pod. That is empty for any other pod.
@@ -490,9 +483,7 @@ func (q *inquiry) podsOf(f *Finding, namespace string, labels *metav1.LabelSelec
 	if err != nil {
 		return nil // the API server accepts no such selector
 	}
-	var pods corev1.PodList
-	q.list(f, &pods, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: selector})
-	return pointers(pods.Items)
+	return q.listPods(client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: selector}).itemsFor(f)
 }
 
 // deploymentAndVolumes explains a Deployment, and those of its ready pods that have PVCs. A pod stays ready while its I/O hangs.
@@ -522,7 +513,7 @@ func (q *inquiry) statefulSet(namespace, name string) *Finding {
 	}
 
 	// By default, a StatefulSet creates its next pod only when the earlier ones are ready.
-	if troubled := slices.DeleteFunc(pods, func(p *corev1.Pod) bool { return !plugin.PodTroubled(p) }); len(troubled) > 0 {
+	if troubled := unready(pods); len(troubled) > 0 {
 		return f.is(Problem, "%s", summary).needs(explainFew(troubled, q.pod)...)
 	}
 
