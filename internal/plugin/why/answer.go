@@ -7,6 +7,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // Answer is the output of the command.
@@ -30,11 +31,9 @@ func answer(f *Finding) Answer {
 	// The search for root causes ignores the warnings below a problem. But a problem that was turned into a warning is a
 	// fault of its own, so it is listed wherever it is in the chain.
 	roots := f.rootProblemsAndWarnings()
-	f.walk(func(d *Finding) {
-		if d.wasProblem {
-			roots = append(roots, d.rootProblemsAndWarnings()...)
-		}
-	})
+	for _, d := range f.find(func(d *Finding) bool { return d.wasProblem }) {
+		roots = append(roots, d.rootProblemsAndWarnings()...)
+	}
 	warnings := f.rankedCauses(slices.DeleteFunc(f.withoutSymptoms(roots), func(w Finding) bool { return slices.ContainsFunc(problems, w.sameCause) }))
 
 	if len(problems) > 0 {
@@ -65,21 +64,19 @@ func answer(f *Finding) Answer {
 // withoutSymptoms removes the root causes that an outage in the chain explains.
 func (f *Finding) withoutSymptoms(roots []Finding) []Finding {
 	symptoms := newFinding("")
-	f.walk(func(d *Finding) { symptoms.needs(d.symptoms...) })
+	for _, outage := range f.find(func(d *Finding) bool { return d.outage }) {
+		symptoms.needs(outage.symptoms...)
+	}
 
 	return slices.DeleteFunc(roots, func(root Finding) bool {
-		return !root.outage && symptoms.contains(func(d *Finding) bool { return cmp.Or(d.title, d.Subject) == root.Subject })
+		return !root.outage && symptoms.contains(func(d *Finding) bool { return d.name() == root.Subject })
 	})
 }
 
 // notes returns the notes of a chain, each once.
-func (f *Finding) notes() (notes []string) {
-	f.walk(func(d *Finding) {
-		if d.isNote && !slices.Contains(notes, d.statement()) {
-			notes = append(notes, d.statement())
-		}
-	})
-	return notes
+func (f *Finding) notes() []string {
+	notes := f.find(func(d *Finding) bool { return d.isNote })
+	return distinct(mapped(notes, (*Finding).statement), itself)
 }
 
 // statement returns the subject and its message.
@@ -93,20 +90,16 @@ func (f *Finding) statementWithReason() string {
 	return f.statement() + " (" + f.Reason + ")"
 }
 
-// sameCause reports whether two root causes are one: they share their causeKey, or else their subject.
-func (f *Finding) sameCause(other Finding) bool {
-	return f.sameSubject(other) || (f.causeKey != "" && f.causeKey == other.causeKey)
-}
+// faultOf identifies the fault of a root cause: by its causeKey, or else by its subject.
+func faultOf(root Finding) string { return cmp.Or(root.causeKey, root.Subject) }
+
+func (f *Finding) sameCause(other Finding) bool { return faultOf(*f) == faultOf(other) }
 
 // rankedCauses merges the root causes of a chain that are the same fault, adds what each affects, and puts the most urgent
 // first.
 func (f *Finding) rankedCauses(roots []Finding) (causes []Finding) {
 	byUrgency := map[urgency][]Finding{}
-	for i, root := range roots {
-		if slices.ContainsFunc(roots[:i], root.sameCause) {
-			continue
-		}
-
+	for _, root := range distinct(roots, faultOf) {
 		affected := slices.Concat(root.symptoms, f.affectedBy(root, roots, nil))
 		root.Affects = describeEffects(affected, root.daemon)
 		if others := f.otherSubjectsOf(root); len(others) > 0 {
@@ -171,15 +164,14 @@ func urgencyOf(cause *Finding, affected []*Finding) urgency {
 }
 
 // otherSubjectsOf returns the other subjects of a chain that have the causeKey of a root cause.
-func (f *Finding) otherSubjectsOf(root Finding) (subjects []string) {
-	f.walk(func(d *Finding) {
-		subject := cmp.Or(d.title, d.Subject)
-		isOther := root.causeKey != "" && d.causeKey == root.causeKey && subject != root.Subject
-		if isOther && !d.effect.hidden && !slices.Contains(subjects, subject) {
-			subjects = append(subjects, subject)
-		}
+func (f *Finding) otherSubjectsOf(root Finding) []string {
+	if root.causeKey == "" {
+		return nil
+	}
+	others := f.find(func(d *Finding) bool {
+		return d.causeKey == root.causeKey && d.name() != root.Subject && !d.effect.hidden
 	})
-	return subjects
+	return distinct(mapped(others, (*Finding).name), itself)
 }
 
 // belongsToCause reports whether f, a finding of the chain, is the root cause root or was merged into it.
@@ -187,7 +179,7 @@ func (f *Finding) belongsToCause(root Finding) bool {
 	if root.causeKey != "" {
 		return f.causeKey == root.causeKey
 	}
-	return cmp.Or(f.title, f.Subject) == root.Subject && f.Message == root.Message
+	return f.name() == root.Subject && f.Message == root.Message
 }
 
 // affectedBy returns the troubled findings on all ways from f down to a root cause. above holds those on the way to f.
@@ -203,8 +195,7 @@ func (f *Finding) affectedBy(root Finding, roots []Finding, above []*Finding) (a
 		affected = slices.Clone(above)
 	}
 
-	isTroubled := (f.State == Problem || f.State == Warning) && !f.stateInherited
-	if isTroubled && !slices.ContainsFunc(roots, f.belongsToCause) {
+	if f.isTroubled() && !f.stateInherited && !slices.ContainsFunc(roots, f.belongsToCause) {
 		above = append(slices.Clone(above), f)
 	}
 	for _, d := range f.DependsOn {
@@ -228,30 +219,28 @@ type effect struct {
 
 // describeEffects returns a line for each way in which subjects are affected, such as "osd.4, osd.5: down". It leaves out
 // the daemon that the cause itself is about, which may be "".
-func describeEffects(affected []*Finding, daemon string) (lines []string) {
+func describeEffects(affected []*Finding, daemon string) []string {
 	// The health checks come first, because they say what happens to the data.
 	checks := slices.DeleteFunc(slices.Clone(affected), func(f *Finding) bool { return !f.healthCheck })
 
-	var messages []string
-	subjects := map[string][]string{}
+	var effects []*Finding
 	for _, f := range slices.Concat(checks, affected) {
 		isCovered := slices.ContainsFunc(affected, func(other *Finding) bool {
 			return other.effect.supersedesPrefix != "" && strings.HasPrefix(f.Subject, other.effect.supersedesPrefix)
 		})
-		subject := cmp.Or(f.effect.subject, f.Subject)
-		message := cmp.Or(f.effect.message, f.Message)
-		if f.State == OK || f.effect.hidden || isCovered || f.Subject == daemon || slices.Contains(subjects[message], subject) {
+		if f.State == OK || f.effect.hidden || isCovered || f.Subject == daemon {
 			continue
 		}
-
-		if subjects[message] == nil {
-			messages = append(messages, message)
-		}
-		subjects[message] = append(subjects[message], subject)
+		effects = append(effects, &Finding{Subject: cmp.Or(f.effect.subject, f.Subject), Message: cmp.Or(f.effect.message, f.Message)})
 	}
+	return linesByMessage(effects)
+}
 
-	for _, message := range messages {
-		lines = append(lines, kit.Few(subjects[message])+": "+message)
+// linesByMessage returns one line for each message of the findings, which names the subjects that have it.
+func linesByMessage(findings []*Finding) (lines []string) {
+	for _, group := range plugin.Group(findings, func(i int) string { return findings[i].Message }) {
+		subjects := distinct(mapped(group, func(f *Finding) string { return f.Subject }), itself)
+		lines = append(lines, strings.TrimSuffix(kit.Few(subjects)+": "+group[0].Message, ": "))
 	}
 	return lines
 }

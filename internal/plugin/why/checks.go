@@ -140,12 +140,12 @@ func (q *inquiry) describe(namespace string, check health.Check) string {
 
 	var located []string
 	for _, match := range daemonName.FindAllStringSubmatch(text, maxFollowed) {
-		if pod := q.daemonPod(namespace, match[1], match[2]); pod != nil && nodeOf(pod) != "" && !slices.Contains(located, podTitle(pod)) {
+		if pod := q.daemonPod(namespace, match[1], match[2]); pod != nil && nodeOf(pod) != "" {
 			located = append(located, podTitle(pod))
 		}
 	}
 	if len(located) > 0 {
-		text += " [" + strings.Join(located, ", ") + "]"
+		text += " [" + strings.Join(distinct(located, itself), ", ") + "]"
 	}
 	return text
 }

@@ -198,6 +198,11 @@ func (f *Finding) anyProblemAsWarning() *Finding {
 	return copied
 }
 
+// name returns how a root cause calls the subject.
+func (f *Finding) name() string { return cmp.Or(f.title, f.Subject) }
+
+func (f *Finding) isTroubled() bool { return f.State == Problem || f.State == Warning }
+
 // isProblem reports whether the subject itself has a problem, even if that was turned into a warning.
 func (f *Finding) isProblem() bool { return f.State == Problem || f.wasProblem }
 
@@ -234,20 +239,16 @@ func (f *Finding) roots(includeWarnings bool) (roots []Finding) {
 	}
 	for _, d := range f.DependsOn {
 		// A warning is not the cause of a problem, and must not hide it.
-		for _, r := range d.roots(includeWarnings && !f.isProblem()) {
-			if !slices.ContainsFunc(roots, r.sameSubject) {
-				roots = append(roots, r)
-			}
-		}
+		roots = append(roots, d.roots(includeWarnings && !f.isProblem())...)
 	}
+	roots = distinct(roots, func(r Finding) [2]string { return [2]string{r.Subject, r.causeKey} }) // one resource can report several faults
 
 	self := *f
-	self.Subject = cmp.Or(f.title, f.Subject)
+	self.Subject = f.name()
 	self.DependsOn = nil
 
 	// The subject is a root cause itself if no dependency explains its trouble. A blocked deletion and an outage always are.
-	isTroubled := f.State == Problem || f.State == Warning
-	if isTroubled && (len(roots) == 0 || f.deletionBlocked || f.outage) {
+	if f.isTroubled() && (len(roots) == 0 || f.deletionBlocked || f.outage) {
 		return slices.Insert(roots, 0, self)
 	}
 
@@ -265,17 +266,15 @@ func (f *Finding) contains(matches func(*Finding) bool) bool {
 	return matches(f) || slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return d.contains(matches) })
 }
 
-// sameSubject reports whether two root causes have the same subject and fault. One resource can report several faults.
-func (f *Finding) sameSubject(other Finding) bool {
-	return f.Subject == other.Subject && f.causeKey == other.causeKey
-}
-
-// walk visits a finding and all that it depends on, each before its dependencies.
-func (f *Finding) walk(visit func(*Finding)) {
-	visit(f)
-	for _, d := range f.DependsOn {
-		d.walk(visit)
+// find returns a finding and all that it depends on, as far as they match. Each comes before its dependencies.
+func (f *Finding) find(matches func(*Finding) bool) (found []*Finding) {
+	if matches(f) {
+		found = append(found, f)
 	}
+	for _, d := range f.DependsOn {
+		found = append(found, d.find(matches)...)
+	}
+	return found
 }
 
 // fullyChecked reports whether every read for the finding and its dependencies has succeeded.

@@ -80,4 +80,16 @@ func mapped[T, R any](items []T, convert func(T) R) (results []R) {
 	return results
 }
 
+// distinct returns the first item with each key.
+func distinct[T any, K comparable](items []T, keyOf func(T) K) (first []T) {
+	seen := map[K]bool{}
+	for _, item := range items {
+		if key := keyOf(item); !seen[key] {
+			seen[key] = true
+			first = append(first, item)
+		}
+	}
+	return first
+}
+
 func itself[T any](item T) T { return item }

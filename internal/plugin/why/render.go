@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
-	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
@@ -105,16 +104,11 @@ func WriteCauses(page display.Page, state State, causes []Finding) {
 	// Several causes can have one effect or tip, which is written only below the first.
 	written := map[string]bool{}
 
-	for i, first := range causes {
-		sharesRemedy := func(other Finding) bool { return slices.Equal(other.Steps, first.Steps) }
-		if slices.ContainsFunc(causes[:i], sharesRemedy) {
-			continue
-		}
+	for i, group := range plugin.Group(causes, func(i int) string { return causes[i].Steps.String() }) {
 		if i > 0 {
 			page.Paragraph()
 		}
 
-		group := slices.DeleteFunc(slices.Clone(causes[i:]), func(other Finding) bool { return !sharesRemedy(other) })
 		for _, cause := range group {
 			// Without a remedy, the user needs the operator's code to look the cause up.
 			label := "Cause:"
@@ -130,8 +124,8 @@ func WriteCauses(page display.Page, state State, causes []Finding) {
 			writeEffects(body, cause.Affects, written)
 		}
 
-		if len(first.Steps) > 0 {
-			page.Labeled(display.Good, "Do:", labelColumns).Remedy(first.Steps)
+		if steps := group[0].Steps; len(steps) > 0 {
+			page.Labeled(display.Good, "Do:", labelColumns).Remedy(steps)
 		}
 		for _, cause := range group {
 			if cause.Tip != "" && !written[cause.Tip] {
@@ -200,27 +194,15 @@ func (a Answer) writeChain(page display.Page) {
 
 // WriteUnchecked writes what could not be checked, or was left out, if there is any.
 func (a Answer) WriteUnchecked(page display.Page) {
-	var messages []string
-	subjects := map[string][]string{}
-	a.Chain.walk(func(f *Finding) {
-		if f.State != Unknown || f.stateInherited || slices.Contains(subjects[f.Message], f.Subject) {
-			return
-		}
-
-		// One failed read often leaves many subjects unknown.
-		if subjects[f.Message] == nil {
-			messages = append(messages, f.Message)
-		}
-		subjects[f.Message] = append(subjects[f.Message], f.Subject)
-	})
-	if len(messages) == 0 {
+	unchecked := a.Chain.find(func(f *Finding) bool { return f.State == Unknown && !f.stateInherited })
+	if len(unchecked) == 0 {
 		return
 	}
 
 	page.Paragraph()
 	page.Text("What was not checked may hide a cause:")
-	for _, message := range messages {
-		page.Labeled(Unknown.severity(), string(Unknown), stateColumns).Text(strings.TrimSuffix(kit.Few(subjects[message])+": "+message, ": "))
+	for _, line := range linesByMessage(unchecked) { // one failed read often leaves many subjects unknown
+		page.Labeled(Unknown.severity(), string(Unknown), stateColumns).Text(line)
 	}
 }
 
