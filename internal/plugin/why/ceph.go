@@ -419,7 +419,7 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		f.title = podTitle(pod)
 
 		// This comes before the present state, which changes every few seconds while an OSD is flapping.
-		if flap := q.flapping(pod); flap != nil && flap.State == Problem && q.node(nodeOf(pod), ignoreCordon).State == OK {
+		if flap := q.flappingNow(pod); flap != nil && q.node(nodeOf(pod), ignoreCordon).State == OK {
 			return f.is(Problem, "%s", flap.Message).suggest(flap.Steps)
 		}
 	}
@@ -522,6 +522,16 @@ func (q *inquiry) markWeightless(f *Finding, namespace string, id int) {
 				Plugin(namespace, "ceph osd crush reweight osd.%d %.4f", id, float64(n.KB)/(1<<30)))
 		}
 	}
+}
+
+// cephAnswers reports whether the operator has ever reached the Ceph of a namespace, and does so now.
+func (q *inquiry) cephAnswers(namespace string) bool {
+	return hasAnswered(q.cephCluster(namespace)) && q.ceph(namespace).failure == nil
+}
+
+// mgrAnswers reports whether Ceph answers, and has a mgr that does.
+func (q *inquiry) mgrAnswers(namespace string) bool {
+	return q.ceph(namespace).failure == nil && q.mgrProblem(namespace) == nil
 }
 
 // mgrProblem returns a problem if no mgr is active and answers, or else nil.

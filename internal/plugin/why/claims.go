@@ -31,10 +31,8 @@ const selectedNodeAnnotation = "volume.kubernetes.io/selected-node"
 func (q *inquiry) pvc(namespace, name, node string) *Finding {
 	var pvc corev1.PersistentVolumeClaim
 	f, found := q.get("PersistentVolumeClaim", namespace, name, &pvc)
-	if f.absent {
-		f.replaceRemedy(advice.Do("if it was deleted by mistake, get it back").Guide(deletedByMistake).
-			Then("otherwise create it, or correct the name that refers to it"))
-	}
+	f.ifAbsent(advice.Do("if it was deleted by mistake, get it back").Guide(deletedByMistake).
+		Then("otherwise create it, or correct the name that refers to it"))
 	if !found {
 		return f
 	}
@@ -75,9 +73,12 @@ func (q *inquiry) pvcAndPods(namespace, name string) *Finding {
 	return newFinding(f.Subject).is(Problem, "%s, and a pod that uses it does not start", f.Message).needs(explainFew(stuck, q.pod)...)
 }
 
+// awaitsStart reports whether a pod has yet to run its first container.
+func awaitsStart(p *corev1.Pod) bool { return !diagnose.Started(p) && !kube.PodEnded(p) }
+
 // stuckStarting reports whether a pod has waited unusually long for its first container.
 func (q *inquiry) stuckStarting(p *corev1.Pod) bool {
-	return !diagnose.Started(p) && !kube.PodEnded(p) && q.Now().Sub(p.CreationTimestamp.Time) > usualDelay
+	return awaitsStart(p) && q.Now().Sub(p.CreationTimestamp.Time) > usualDelay
 }
 
 // podsUsing returns the pods that name a PVC, including those that have ended.
@@ -212,27 +213,39 @@ func (q *inquiry) unboundPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	claimedByOther := owner.Name != "" && reservedForOther
 
 	switch field, value := mismatch(pvc, pv); {
-	case claimedByOther && pv.Status.Phase == corev1.VolumeBound && v.kind == csiv1.CephFSDriver && owner.Namespace != pvc.Namespace:
-		f.is(Problem, "Pending: PersistentVolume %s belongs to PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
-			suggest(advice.Do("delete this PVC; if the owner of namespace %s shares its files, they need a second PersistentVolume", owner.Namespace).
-				Guide("guides/file-storage.md#use-the-same-files-in-another-namespace"))
-	case claimedByOther && pv.Status.Phase == corev1.VolumeBound:
-		f.is(Problem, "Pending: PersistentVolume %s belongs to PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
-			suggest(advice.Do("use that PVC, or recreate this one without spec.volumeName to get a new volume"))
-	case claimedByOther && owner.Namespace != pvc.Namespace:
-		// Anyone can name a volume in a PVC, so that shows no right to the data. There is no command to paste.
-		f.is(Problem, "Pending: PersistentVolume %s has the data of PVC %s/%s, of another namespace", pv.Name, owner.Namespace, owner.Name).
-			suggest(advice.Do("recreate this PVC without spec.volumeName to get a new volume; only if the owner of namespace %s gives its data away, "+
-				"name the new PVC in spec.claimRef of the PersistentVolume", owner.Namespace))
 	case claimedByOther:
-		f.is(Problem, "Pending: PersistentVolume %s is still reserved for the earlier PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
-			suggest(advice.Do("to give this PVC the data of that one").Command(`kubectl patch pv %s -p `+
-				`'{"spec":{"claimRef":{"namespace":"%s","name":"%s","uid":null,"resourceVersion":null}}}'`, pv.Name, pvc.Namespace, pvc.Name))
+		markClaimedByOther(f, pvc, pv, v)
 	case field != "":
 		f.is(Problem, "Pending: its %s does not fit PersistentVolume %s", field, pv.Name).
 			suggest(advice.Do("recreate the PVC, which is not bound yet, with the %s %s", field, value))
 	default:
 		f.is(Warning, "Pending").suggest(advice.Do("wait a few seconds while Kubernetes binds it")).needs(q.pv(pv.Name, v)).blockedByDependencies()
+	}
+}
+
+// markClaimedByOther completes f for a PVC that names a PersistentVolume whose claimRef is another PVC.
+func markClaimedByOther(f *Finding, pvc *corev1.PersistentVolumeClaim, pv *corev1.PersistentVolume, v volume) {
+	owner := pv.Spec.ClaimRef
+	isBound := pv.Status.Phase == corev1.VolumeBound
+	ofOtherNamespace := owner.Namespace != pvc.Namespace
+
+	switch {
+	case isBound && v.kind == csiv1.CephFSDriver && ofOtherNamespace:
+		f.is(Problem, "Pending: PersistentVolume %s belongs to PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
+			suggest(advice.Do("delete this PVC; if the owner of namespace %s shares its files, they need a second PersistentVolume", owner.Namespace).
+				Guide("guides/file-storage.md#use-the-same-files-in-another-namespace"))
+	case isBound:
+		f.is(Problem, "Pending: PersistentVolume %s belongs to PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
+			suggest(advice.Do("use that PVC, or recreate this one without spec.volumeName to get a new volume"))
+	case ofOtherNamespace:
+		// Anyone can name a volume in a PVC, so that shows no right to the data. There is no command to paste.
+		f.is(Problem, "Pending: PersistentVolume %s has the data of PVC %s/%s, of another namespace", pv.Name, owner.Namespace, owner.Name).
+			suggest(advice.Do("recreate this PVC without spec.volumeName to get a new volume; only if the owner of namespace %s gives its data away, "+
+				"name the new PVC in spec.claimRef of the PersistentVolume", owner.Namespace))
+	default:
+		f.is(Problem, "Pending: PersistentVolume %s is still reserved for the earlier PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
+			suggest(advice.Do("to give this PVC the data of that one").Command(`kubectl patch pv %s -p `+
+				`'{"spec":{"claimRef":{"namespace":"%s","name":"%s","uid":null,"resourceVersion":null}}}'`, pv.Name, pvc.Namespace, pvc.Name))
 	}
 }
 

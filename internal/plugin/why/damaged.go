@@ -42,9 +42,7 @@ func (q *inquiry) explainCrash(f *Finding, pod *corev1.Pod, diagnosis diagnose.D
 	case isCephDaemon(pod) && name == mainContainer(pod).Name, name == "osd":
 		reason, damaged = diagnose.OSDCrash(cmp.Or(q.crashLog(pod, container, crashLogLines), end.Message))
 	case !isCephDaemon(pod) && len(pvcsOf(pod)) > 0:
-		if cause, remedy := diagnose.Exit(pod, name, q.crashLog(pod, container, applicationLogLines)); cause != "" {
-			f.setFromLog("crashes, because "+cause, remedy)
-		}
+		f.setFromExit(pod, name, q.crashLog(pod, container, applicationLogLines))
 	}
 	if reason == "" {
 		return
@@ -56,14 +54,19 @@ func (q *inquiry) explainCrash(f *Finding, pod *corev1.Pod, diagnosis diagnose.D
 		if !diagnosis.Explained {
 			f.Message = "crashes: " + reason
 		}
-		if cause, remedy := diagnose.Exit(pod, name, reason); cause != "" {
-			f.setFromLog("crashes, because "+cause, remedy)
-		}
+		f.setFromExit(pod, name, reason)
 		return
 	}
 	f.Message = "cannot use its store, which is damaged: " + reason
 
 	f.replaceRemedy(q.rebuildRemedy(pod))
+}
+
+// setFromExit gives the finding of a pod the known cause of an exit, if the log of its container shows one.
+func (f *Finding) setFromExit(pod *corev1.Pod, container, log string) {
+	if cause, remedy := diagnose.Exit(pod, container, log); cause != "" {
+		f.setFromLog("crashes, because "+cause, remedy)
+	}
 }
 
 // setFromLog gives the finding of a pod the cause that its log has shown. A cause that is not certain has no remedy.
@@ -146,15 +149,13 @@ func (q *inquiry) hasInconsistentPG(namespace string) bool {
 // strictly, before it destroys an OSD.
 func (q *inquiry) servesAllData(namespace string) bool {
 	inCeph := q.ceph(namespace)
-	if inCeph.failure != nil || q.mgrProblem(namespace) != nil {
+	if !q.mgrAnswers(namespace) {
 		return false
 	}
 
 	// Ceph can take 15 minutes to notice the loss of a second host, and the PGs look active until then.
 	unnoticed := func(other string) bool { return q.downInCeph(namespace, "osd", other) == "" }
-	lacking := func(s status.StateCount) bool {
-		return !pg.HasState(s.State, "active") || pg.HasState(s.State, "stale") || pg.HasState(s.State, "laggy")
-	}
+	lacking := func(s status.StateCount) bool { return !servesIO(s.State) }
 	pgs := inCeph.status.PGMap
 	return pgs.UnfoundObjects == 0 && !slices.ContainsFunc(pgs.ByState, lacking) && !slices.ContainsFunc(q.outage(namespace, "osd").ids, unnoticed)
 }

@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -63,11 +64,7 @@ func blockedDeletion(obj client.Object) *Finding {
 		return nil
 	}
 
-	var statements []string
-	for _, blocker := range blockers {
-		statements = append(statements, blocker.Statement())
-	}
-
+	statements := mapped(blockers, cephv1.Problem.Statement)
 	blocked := blockers[0]
 	f := newFinding(kit.Name(obj)).is(Problem, "is being deleted: %s", strings.Join(statements, "; ")).withReason(blocked.Reason)
 	f.suggest(mostCarefulRemedy(blockers))
@@ -95,14 +92,15 @@ func mostCarefulRemedy(blockers []cephv1.Problem) advice.Remedy {
 	return careful
 }
 
+// deletionWarnings warns of the resources whose deletion is blocked.
+func deletionWarnings[T client.Object](resources ...T) []*Finding {
+	return asWarnings(withoutNil(mapped(resources, func(obj T) *Finding { return blockedDeletion(obj) })))
+}
+
 // deletedBlockPool warns of the blocked deletion of a pool's CephBlockPool, or returns nil.
 func (q *inquiry) deletedBlockPool(namespace, pool string) *Finding {
-	for _, obj := range q.resourcesOf(namespace, "CephBlockPool").items {
-		if deletion := blockedDeletion(obj); deletion != nil && definesPool(obj, pool) {
-			return deletion.problemAsWarning()
-		}
-	}
-	return nil
+	owners := filter(q.resourcesOf(namespace, "CephBlockPool").items, func(obj *unstructured.Unstructured) bool { return definesPool(obj, pool) })
+	return cmp.Or(deletionWarnings(owners...)...)
 }
 
 // definesPool reports whether a CephBlockPool is the resource of the Ceph pool with this name.
@@ -114,7 +112,7 @@ func definesPool(blockPool *unstructured.Unstructured, pool string) bool {
 // deletionsOfStorage warns if the cluster, pool, RADOS namespace or subvolume group of a volume is being deleted. That is only a
 // warning, because the volume keeps working meanwhile. A CephFilesystem or CephNFS is left out, because the volume has a
 // finding about it anyway.
-func (q *inquiry) deletionsOfStorage(v volume) (findings []*Finding) {
+func (q *inquiry) deletionsOfStorage(v volume) []*Finding {
 	holdsVolume := func(obj *unstructured.Unstructured) bool {
 		if obj.GetKind() == "CephBlockPool" {
 			return definesPool(obj, v.parameters["pool"]) || definesPool(obj, v.parameters["dataPool"])
@@ -122,15 +120,6 @@ func (q *inquiry) deletionsOfStorage(v volume) (findings []*Finding) {
 		return stringField(obj, "status.info.clusterID") == v.parameters["clusterID"]
 	}
 
-	if deletion := blockedDeletion(q.cephCluster(v.Cluster)); deletion != nil {
-		findings = append(findings, deletion.problemAsWarning())
-	}
-
 	places := q.resourcesOf(v.Cluster, "CephBlockPool", "CephBlockPoolRadosNamespace", "CephFilesystemSubVolumeGroup")
-	for _, obj := range places.items {
-		if deletion := blockedDeletion(obj); deletion != nil && holdsVolume(obj) {
-			findings = append(findings, deletion.problemAsWarning())
-		}
-	}
-	return append(findings, places.failures...)
+	return slices.Concat(deletionWarnings(q.cephCluster(v.Cluster)), deletionWarnings(filter(places.items, holdsVolume)...), places.failures)
 }

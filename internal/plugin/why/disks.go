@@ -116,7 +116,7 @@ const purgedOSD wire.DeviceReason = "PurgedOSD"
 // markPurged changes the devices of a node that hold a purged OSD, and returns those OSDs by their devices' paths. records are
 // the OSDs that the node has found.
 func (q *inquiry) markPurged(namespace string, devices []wire.Device, records []reports.Record) map[string]string {
-	if !hasAnswered(q.cephCluster(namespace)) || q.ceph(namespace).failure != nil {
+	if !q.cephAnswers(namespace) {
 		return nil
 	}
 	purged := map[string]string{}

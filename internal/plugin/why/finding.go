@@ -142,6 +142,14 @@ func (f *Finding) replaceRemedy(remedy advice.Remedy) *Finding {
 	return f
 }
 
+// ifAbsent replaces the remedy if the subject does not exist.
+func (f *Finding) ifAbsent(remedy advice.Remedy) *Finding {
+	if f.absent {
+		f.replaceRemedy(remedy)
+	}
+	return f
+}
+
 // setTip sets the tip, unless the finding has one already.
 func (f *Finding) setTip(tip advice.Remedy) {
 	if len(f.TipSteps) == 0 {

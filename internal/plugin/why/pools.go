@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/health"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -300,12 +301,10 @@ func (q *inquiry) domainShortage(namespace string, pool osd.Pool, state State) *
 // hiddenShortages explains the pools that lack failure domains although Ceph is healthy. Their PGs keep the copies that have
 // nowhere to go, such as on a disk that was moved, so they are remapped for good.
 func (q *inquiry) hiddenShortages(namespace string) []*Finding {
-	for _, pgs := range q.ceph(namespace).status.PGMap.ByState {
-		if pg.HasState(pgs.State, "remapped") {
-			return q.domainShortages(namespace, anyPool)
-		}
+	if !q.ceph(namespace).hasPGs("remapped") {
+		return nil
 	}
-	return nil
+	return q.domainShortages(namespace, anyPool)
 }
 
 // domainShortages warns of the matching pools that lack failure domains.
@@ -350,6 +349,16 @@ func (c pgCount) remedy(namespace string) advice.Remedy {
 	return health.RecoveryRemedy(namespace)
 }
 
+// servesIO reports whether clients can use a PG in this state.
+func servesIO(state string) bool {
+	return pg.HasState(state, "active") && !pg.HasState(state, "stale") && !pg.HasState(state, "laggy")
+}
+
+// hasPGs reports whether the state of any PG has a word, such as "remapped".
+func (s *cephState) hasPGs(word string) bool {
+	return slices.ContainsFunc(s.status.PGMap.ByState, func(count status.StateCount) bool { return pg.HasState(count.State, word) })
+}
+
 func countPGs(pgs []pg.PG, p osd.Pool) pgCount {
 	count := pgCount{inactiveStates: map[string]bool{}, states: sets.New[string]()}
 	prefix := fmt.Sprintf("%d.", p.ID)
@@ -357,7 +366,7 @@ func countPGs(pgs []pg.PG, p osd.Pool) pgCount {
 		switch {
 		case !strings.HasPrefix(g.ID, prefix):
 			continue
-		case !g.Has("active") || g.Has("stale") || g.Has("laggy"):
+		case !servesIO(g.State):
 			count.inactive++
 			count.inactiveStates[g.State] = true
 		case !pg.Clean(g.State):
@@ -372,7 +381,7 @@ func countPGs(pgs []pg.PG, p osd.Pool) pgCount {
 // because they are the first to lack failure domains.
 func (q *inquiry) uncleanPools(namespace string) []*Finding {
 	inCeph := q.ceph(namespace)
-	if inCeph.failure != nil || q.mgrProblem(namespace) != nil {
+	if !q.mgrAnswers(namespace) {
 		return nil
 	}
 	pgs, err := inCeph.pgs()

@@ -92,7 +92,7 @@ func (q *inquiry) quotasOf(kind, namespace, name string) []*Finding {
 // findings about the filesystems and the mgr say why.
 func (q *inquiry) volumesModule(namespace string) ceph.Commander {
 	inCeph := q.ceph(namespace)
-	if inCeph.failure != nil || q.mgrProblem(namespace) != nil {
+	if !q.mgrAnswers(namespace) {
 		return nil
 	}
 	fsmap, err := inCeph.fsmap()

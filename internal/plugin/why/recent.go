@@ -171,11 +171,19 @@ func (q *inquiry) recentOSDPods(namespace string) podList {
 // flappingOSDs returns the IDs of the OSDs that are flapping now.
 func (q *inquiry) flappingOSDs(namespace string) (ids []string) {
 	for _, pod := range q.recentOSDPods(namespace).items {
-		if f := q.flapping(pod); f != nil && f.State == Problem {
+		if q.flappingNow(pod) != nil {
 			ids = append(ids, pod.Labels["ceph_daemon_id"])
 		}
 	}
 	return ids
+}
+
+// flappingNow is like flapping, but returns nil for an OSD that has calmed down.
+func (q *inquiry) flappingNow(pod *corev1.Pod) *Finding {
+	if f := q.flapping(pod); f != nil && f.State == Problem {
+		return f
+	}
+	return nil
 }
 
 // flapping explains the pod of an OSD that Ceph has marked down lately although the OSD ran. It returns nil for other pods.

@@ -119,7 +119,7 @@ func (q *inquiry) explained(namespace string, filters ...reportFilter) (findings
 
 // isRefuted reports whether Ceph's present state contradicts a report, which the operator may have written a minute ago.
 func (q *inquiry) isRefuted(namespace string, r cephv1.Problem) bool {
-	if !hasAnswered(q.cephCluster(namespace)) || q.ceph(namespace).failure != nil {
+	if !q.cephAnswers(namespace) {
 		return false
 	}
 

@@ -51,11 +51,9 @@ func (q *inquiry) snapshot(namespace, name string) *Finding {
 // snapshot's readyToUse does not prove that: only the snapshot controller would reset it, and that may not be running.
 func (q *inquiry) contentOfReadySnapshot(snapshot *unstructured.Unstructured) *Finding {
 	content, f, found := q.getSnapshotObject("VolumeSnapshotContent", "", stringField(snapshot, "status.boundVolumeSnapshotContentName"))
-	if f.absent {
-		f.replaceRemedy(advice.Do("Ceph may still have the data, so apply it again from a backup, " +
-			"with this snapshot's name and namespace and no uid in spec.volumeSnapshotRef; " +
-			"without a backup, take a new snapshot"))
-	}
+	f.ifAbsent(advice.Do("Ceph may still have the data, so apply it again from a backup, " +
+		"with this snapshot's name and namespace and no uid in spec.volumeSnapshotRef; " +
+		"without a backup, take a new snapshot"))
 	if !found {
 		return f
 	}
@@ -114,10 +112,8 @@ func (q *inquiry) unfinishedSnapshot(f *Finding, snapshot *unstructured.Unstruct
 		}
 	} else if class := stringField(snapshot, "spec.volumeSnapshotClassName"); class != "" {
 		_, read, _ := q.getSnapshotObject("VolumeSnapshotClass", "", class)
-		if read.absent {
-			read.replaceRemedy(advice.Do("create the class, which the cluster chart does with cephBlockPoolsVolumeSnapshotClass.enabled or " +
-				"cephFileSystemVolumeSnapshotClass.enabled, or take a new snapshot with a class that exists").Command("kubectl get volumesnapshotclasses"))
-		}
+		read.ifAbsent(advice.Do("create the class, which the cluster chart does with cephBlockPoolsVolumeSnapshotClass.enabled or " +
+			"cephFileSystemVolumeSnapshotClass.enabled, or take a new snapshot with a class that exists").Command("kubectl get volumesnapshotclasses"))
 		f.needs(read)
 	}
 

@@ -11,7 +11,6 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
-	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -45,7 +44,7 @@ func (q *inquiry) placement(cl *cephv1.CephCluster) *Placement {
 		zoneLabel := cl.Spec.Mon.EffectiveFailureDomainLabel()
 		p := &Placement{
 			Model:      capacity.Model{Map: inCeph.osdMap, Tree: inCeph.crushTree, Rules: inCeph.rules},
-			Recovering: slices.ContainsFunc(inCeph.status.PGMap.ByState, func(s status.StateCount) bool { return pg.HasState(s.State, "degraded") }),
+			Recovering: inCeph.hasPGs("degraded"),
 			ZoneType:   path.Base(zoneLabel),
 			AsksZones:  len(cl.Spec.Mon.EffectiveZones()) > 0,
 		}
@@ -145,7 +144,7 @@ func (p *Placement) activeMDSs(inCeph *cephState, filesystem string) int {
 
 // shortfalls warns of each single failure that would do more harm than the spec asks for.
 func (q *inquiry) shortfalls(cl *cephv1.CephCluster) (findings []*Finding) {
-	if !hasAnswered(cl) || cl.Spec.IsExternal() || q.ceph(cl.Namespace).failure != nil {
+	if cl.Spec.IsExternal() || !q.cephAnswers(cl.Namespace) {
 		return nil
 	}
 

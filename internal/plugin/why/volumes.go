@@ -189,9 +189,7 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 func (q *inquiry) class(name string) *Finding {
 	return q.memoized("class "+name, func() *Finding {
 		sc, f := q.storageClass(name)
-		if f.absent {
-			f.replaceRemedy(advice.Do("create the StorageClass, or recreate the claim with one that exists").Command("kubectl get storageclasses"))
-		}
+		f.ifAbsent(advice.Do("create the StorageClass, or recreate the claim with one that exists").Command("kubectl get storageclasses"))
 		if sc == nil {
 			return f
 		}
@@ -227,16 +225,11 @@ func (v volume) newParameterFinding(name string) *Finding {
 // suggestIfAbsent replaces the remedy of f if its subject, such as a pool, does not exist although a parameter of v names it. create
 // says how to create the subject. If the volume exists, the name was right once, so the subject was probably deleted.
 func (f *Finding) suggestIfAbsent(v volume, parameter string, create advice.Text) *Finding {
-	switch {
-	case !f.absent:
-		return f
-	case v.PV != "":
-		f.replaceRemedy(advice.Do("if it was deleted, %s again, and restore a backup if its data went with it", create).
-			Then("for a volume that was written by hand, correct %s", parameter).Guide(diagnose.ChangeVolume))
-	default:
-		f.replaceRemedy(v.Fill(advice.Do("%s, or correct %s {where}", create, parameter)))
+	if v.PV == "" {
+		return f.ifAbsent(v.Fill(advice.Do("%s, or correct %s {where}", create, parameter)))
 	}
-	return f
+	return f.ifAbsent(advice.Do("if it was deleted, %s again, and restore a backup if its data went with it", create).
+		Then("for a volume that was written by hand, correct %s", parameter).Guide(diagnose.ChangeVolume))
 }
 
 // storage explains the filesystem, the NFS server and the pools of a volume.
@@ -310,9 +303,7 @@ func (q *inquiry) nfsService(v volume) *Finding {
 
 	// The node plugin resolves a short name in its own namespace.
 	f, _ := q.get("Service", cmp.Or(namespace, v.DriverNamespace), name, &corev1.Service{})
-	if f.absent {
-		f.replaceRemedy(v.Fill(advice.Do("set server to rook-ceph-nfs-%s-a.%s.svc {where}", v.parameters["nfsCluster"], v.Cluster)))
-	}
+	f.ifAbsent(v.Fill(advice.Do("set server to rook-ceph-nfs-%s-a.%s.svc {where}", v.parameters["nfsCluster"], v.Cluster)))
 	return f
 }
 

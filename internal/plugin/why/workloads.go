@@ -138,7 +138,7 @@ func (q *inquiry) driversOfNode(node string) []*Finding {
 // restarts only result from that.
 func (q *inquiry) unreadyPods(pods []*corev1.Pod) []*Finding {
 	return explainFew(unready(pods), func(pod *corev1.Pod) *Finding {
-		if flap := q.flapping(pod); flap != nil && flap.State == Problem {
+		if flap := q.flappingNow(pod); flap != nil {
 			return flap
 		}
 		return q.pod(pod)
@@ -213,7 +213,7 @@ func (q *inquiry) pod(p *corev1.Pod) *Finding {
 			q.readyPod(f, p)
 		}
 		for _, name := range pvcsOf(p) {
-			if !diagnose.Started(p) && !kube.PodEnded(p) {
+			if awaitsStart(p) {
 				f.needs(q.conflictingPod(f, p, name))
 			}
 			f.needs(q.pvc(p.Namespace, name, p.Spec.NodeName))
@@ -434,6 +434,7 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 		want := ptr.Deref(d.Spec.Replicas, 1)
 		ready := d.Status.ReadyReplicas
 		outdated := d.Status.Replicas - d.Status.UpdatedReplicas
+		complete := ready >= want && outdated <= 0
 
 		// A daemon has a finding of its own, or that of its resource, which says the same.
 		f.effect.hidden = d.Labels[names.ClusterLabel] != ""
@@ -443,12 +444,12 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 			return f
 		case want == 0:
 			return q.scaledToZero(f, &d)
-		case d.Status.ObservedGeneration < d.Generation && ready >= want && outdated <= 0:
+		case d.Status.ObservedGeneration < d.Generation && complete:
 			// These counts are those of an earlier spec.
 			f.transient = true
 			return f.is(Warning, "%d of %d pods ready, but Kubernetes has not acted on its latest spec", ready, want).
 				suggest(advice.Do("wait a few seconds; if this lasts, start Kubernetes' controller manager"))
-		case ready >= want && outdated <= 0:
+		case complete:
 			return f.is(OK, "%d of %d pods ready", ready, want)
 		}
 
