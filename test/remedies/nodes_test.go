@@ -15,7 +15,7 @@ var nodeSituations = map[string]situation{
 	"a node never returns": {reasons: []string{"Unreachable"}, spec: onAllNodes, cause: func(w *world) hands {
 		w.Sim.Kill(w.Node(1))
 		w.pass(30 * time.Minute)
-		return hands{"Unreachable": follow.FirstCommand, follow.Diagnosed: w.awaitExporter}
+		return hands{"Unreachable": follow.FirstCommand}
 	}},
 	"a removed node has no successor": {reasons: []string{"Removing"}, nodes: 3, spec: onAllNodes, cause: func(w *world) hands {
 		w.Sim.Kill(w.Node(3))
@@ -25,7 +25,7 @@ var nodeSituations = map[string]situation{
 			w.Sim.AddNode(w.Node(4))
 			w.Sim.AddDisk(w.Node(4), "sdb")
 		}
-		return hands{"Removing": byAnd(addNode, follow.FirstCommand), follow.Diagnosed: w.awaitExporter}
+		return hands{"Removing": byAnd(addNode, follow.FirstCommand)}
 	}},
 	"a cordon holds up an update": {reasons: []string{"NodeCordoned"}, cause: func(w *world) hands {
 		node := w.osd(1).node
@@ -43,7 +43,7 @@ var nodeSituations = map[string]situation{
 	"a lost node holds the volumes of daemons": {reasons: []string{"PodNotRunning"}, nodes: 5, spec: onPVCs, cause: func(w *world) hands {
 		w.Sim.Kill(w.Node(1))
 		w.pass(15 * time.Minute)
-		return hands{follow.Diagnosed: w.awaitExporter}
+		return nil
 	}},
 	"a drained node stays cordoned": {spec: withBudgets, cause: func(w *world) hands {
 		w.run("kubectl cordon %s", w.osd(1).node)
@@ -62,7 +62,3 @@ func onAllNodes(cl *cephv1.CephCluster) {
 }
 
 func withBudgets(cl *cephv1.CephCluster) { cl.Spec.DisruptionManagement.ManagePodBudgets = new(true) }
-
-// awaitExporter is the Hand for the advice to start a machine that is gone for good. Only its exporter is left there, which outlasts
-// the node's last daemon by five minutes.
-func (w *world) awaitExporter(follow.Advice) error { return w.wait(5 * time.Minute) }

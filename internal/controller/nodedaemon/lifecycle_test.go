@@ -153,6 +153,13 @@ func TestIdle(t *testing.T) {
 		t.Errorf("after idleGrace: %s, want the Deployment deleted", p)
 	}
 
+	p = planWith(func(s *Observed, _ *appsv1.Deployment) {
+		s.Nodes["n1"].Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
+	})
+	if !strings.Contains(p.String(), "delete Deployment rook-ceph/rook-ceph-crashcollector-n1") {
+		t.Errorf("on an unreachable node: %s, want the Deployment deleted", p)
+	}
+
 	p = planWith(func(s *Observed, _ *appsv1.Deployment) { s.Nodes = nil })
 	if !strings.Contains(p.String(), "delete Deployment rook-ceph/rook-ceph-crashcollector-n1") {
 		t.Errorf("without the node: %s, want the Deployment deleted", p)

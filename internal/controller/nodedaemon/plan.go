@@ -293,7 +293,7 @@ func deploymentName(node, usual string, live map[string]*appsv1.Deployment) stri
 	return cmp.Or(found, usual)
 }
 
-// planIdle records when a node lost its last daemon and deletes the Deployment after idleGrace.
+// planIdle records when a node lost its last daemon and deletes the Deployment after idleGrace, or at once if the node is unreachable.
 func planIdle(observed Observed, deployment *appsv1.Deployment, node string, set *Set, kind builder) {
 	if node == "" {
 		set.Delete = append(set.Delete, deploymentRef(deployment)) // only a former operator's Deployment lacks the node annotation
@@ -305,7 +305,9 @@ func planIdle(observed Observed, deployment *appsv1.Deployment, node string, set
 		since = observed.Now
 	}
 	left := idleGrace - observed.Now.Sub(since)
-	if left <= 0 {
+
+	// On an unreachable node, such as one that was removed, the pod could only be reported as failing.
+	if left <= 0 || kube.NodeUnreachable(observed.Nodes[node]) {
 		set.Delete = append(set.Delete, deploymentRef(deployment))
 		return
 	}
