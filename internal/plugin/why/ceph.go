@@ -272,10 +272,10 @@ func (s *cephState) upOSDs(match func(osd.Node) bool) (ids []string) {
 	return ids
 }
 
-// outage lists the daemons of one type that are down or flapping, by ID. readFailure collects the failed reads.
+// outage lists the daemons of one type that are down or flapping, by ID. failures has the failed reads.
 type outage struct {
-	ids         []string
-	readFailure Finding
+	ids      []string
+	failures []*Finding
 }
 
 // outage finds the daemons of a type that are down. It asks both Kubernetes and Ceph, because an OSD with too few peers left
@@ -283,13 +283,14 @@ type outage struct {
 // Deployments are enough to show it.
 func (q *inquiry) outage(namespace, kind string) outage {
 	return q.memoized("outage "+namespace+"/"+kind, func() (o outage) {
-		var list appsv1.DeploymentList
-		q.list(&o.readFailure, &list, client.InNamespace(namespace), client.MatchingLabels{"app": "rook-ceph-" + kind}, client.Limit(maxListed))
-		if list.Continue != "" && q.ceph(namespace).failure != nil {
-			o.readFailure.needs(newFinding(kind+" daemons").is(Unknown, "only the first %d were checked", len(list.Items)))
+		list := q.list[*appsv1.Deployment](&appsv1.DeploymentList{},
+			client.InNamespace(namespace), client.MatchingLabels{"app": "rook-ceph-" + kind}, client.Limit(maxListed))
+		o.failures = list.failures
+		if list.truncated && q.ceph(namespace).failure != nil {
+			o.failures = append(o.failures, newFinding(kind+" daemons").is(Unknown, "only the first %d were checked", len(list.items)))
 		}
 
-		for _, d := range list.Items {
+		for _, d := range list.items {
 			id := d.Labels["ceph_daemon_id"]
 			if d.Name == "rook-ceph-"+kind+"-"+id && (d.Status.ReadyReplicas == 0 || q.downInCeph(namespace, kind, id) != "") {
 				o.ids = append(o.ids, id)
@@ -297,12 +298,12 @@ func (q *inquiry) outage(namespace, kind string) outage {
 		}
 
 		// An OSD that Ceph reports as down may have no Deployment, or one beyond the end of the list.
-		for _, n := range q.ceph(namespace).nodeByName {
-			if kind == "osd" && n.Status == "down" {
-				o.ids = append(o.ids, strconv.Itoa(n.ID))
-			}
-		}
 		if kind == "osd" {
+			for _, n := range q.ceph(namespace).nodeByName {
+				if n.Status == "down" {
+					o.ids = append(o.ids, strconv.Itoa(n.ID))
+				}
+			}
 			o.ids = append(o.ids, q.flappingOSDs(namespace)...)
 		}
 
@@ -315,7 +316,7 @@ func (q *inquiry) outage(namespace, kind string) outage {
 // downDaemons explains the daemons of a type that are down.
 func (q *inquiry) downDaemons(namespace, kind string) []*Finding {
 	o := q.outage(namespace, kind)
-	return append(q.daemons(namespace, kind, o.ids), o.readFailure.DependsOn...)
+	return append(q.daemons(namespace, kind, o.ids), o.failures...)
 }
 
 func (q *inquiry) daemons(namespace, kind string, ids []string) []*Finding {
@@ -354,7 +355,7 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 	}
 
 	// An earlier restart is not the cause of a present warning, and must not hide it.
-	if pods := q.daemonPods(namespace, kind, id); f.State == OK && len(pods.pods)+len(pods.readFailure.DependsOn) > 0 {
+	if pods := q.daemonPods(namespace, kind, id); f.State == OK && len(pods.items)+len(pods.failures) > 0 {
 		f.needs(q.recentIncidents("it has not crashed or flapped", pods))
 	}
 	if inCeph.failure != nil {
@@ -401,7 +402,7 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 
 	// A replacement stops its OSD on purpose, so the remedies below, which would bring the OSD back, must not be given.
 	for _, r := range plugin.ReplacementsOf(q.cephCluster(namespace)) {
-		if kind == "osd" && strconv.Itoa(r.ID) == id {
+		if ceph.OSDName(r.ID) == f.Subject {
 			return q.replacement(namespace, r)
 		}
 	}
@@ -418,7 +419,7 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		f.title = podTitle(pod)
 
 		// This comes before the present state, which changes every few seconds while an OSD is flapping.
-		if flap := q.flapping(pod); flap != nil && flap.State == Problem && q.node(nodeOf(pod), ignoreCordon).State == OK {
+		if flap := q.flappingNow(pod); flap != nil && q.node(nodeOf(pod), ignoreCordon).State == OK {
 			return f.is(Problem, "%s", flap.Message).suggest(flap.Steps)
 		}
 	}
@@ -465,9 +466,11 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		f.needs(q.reported(namespace, ofType(names.ConditionMgrUnresponsive))...)
 	case kind == "mon":
 		f.is(OK, "in quorum")
-	case inTree && node.Reweight == 0:
+
+	// What is left is an OSD that is up.
+	case node.Reweight == 0:
 		f.is(Warning, "up but out, so it gets no data").suggest(advice.Do("unless that is intended, mark it in").Plugin(namespace, "ceph osd in %s", id))
-	case inTree && node.CrushWeight == 0:
+	case node.CrushWeight == 0:
 		q.markWeightless(f, namespace, node.ID)
 	}
 	return f.needs(deployment)
@@ -496,15 +499,12 @@ func (q *inquiry) markUnreachable(f *Finding, namespace, kind string, pod *corev
 		f.InProgress = true
 		return
 	}
-	if kind != "osd" {
-		f.suggest(networkRemedy(nodeOf(pod), health.MonPorts))
-		return
-	}
 
-	f.suggest(networkRemedy(nodeOf(pod), health.OSDPorts))
-	if cl := q.cephCluster(namespace); cl != nil && cl.Spec.Storage.FlappingRestartIntervalHours > 0 {
-		f.replaceRemedy(f.Steps.Then("then end the pause of spec.storage.flappingRestartIntervalHours").Kubectl(namespace, "delete pod %s", pod.Name))
+	var ports advice.Text = health.MonPorts
+	if kind == "osd" {
+		ports = health.OSDPorts
 	}
+	f.suggest(networkRemedy(nodeOf(pod), ports))
 }
 
 // markWeightless completes f for an OSD whose CRUSH weight is 0. The usual weight is the size in TiB.
@@ -512,9 +512,7 @@ func (q *inquiry) markWeightless(f *Finding, namespace string, id int) {
 	f.is(Warning, "has the CRUSH weight 0, so it gets no data")
 	usage := q.memoized("osd df "+namespace, func() []osd.NodeUsage {
 		df, err := osd.New(q.ceph(namespace).commander).DF(q.ctx)
-		if err != nil {
-			f.needs(newFinding("sizes of the OSDs").is(Unknown, "%v", err))
-		}
+		f.needs(failedRead("sizes of the OSDs", err))
 		return df.Nodes
 	})
 
@@ -524,6 +522,16 @@ func (q *inquiry) markWeightless(f *Finding, namespace string, id int) {
 				Plugin(namespace, "ceph osd crush reweight osd.%d %.4f", id, float64(n.KB)/(1<<30)))
 		}
 	}
+}
+
+// cephAnswers reports whether the operator has ever reached the Ceph of a namespace, and does so now.
+func (q *inquiry) cephAnswers(namespace string) bool {
+	return hasAnswered(q.cephCluster(namespace)) && q.ceph(namespace).failure == nil
+}
+
+// mgrAnswers reports whether Ceph answers, and has a mgr that does.
+func (q *inquiry) mgrAnswers(namespace string) bool {
+	return q.ceph(namespace).failure == nil && q.mgrProblem(namespace) == nil
 }
 
 // mgrProblem returns a problem if no mgr is active and answers, or else nil.
@@ -550,7 +558,7 @@ func (q *inquiry) offlineFilesystems(namespace, own string) (findings []*Finding
 
 	fsmap, err := inCeph.fsmap()
 	if err != nil {
-		return []*Finding{newFinding("filesystems").is(Unknown, "%v", err)}
+		return []*Finding{failedRead("filesystems", err)}
 	}
 
 	for _, other := range fsmap.Filesystems {

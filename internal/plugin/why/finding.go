@@ -102,6 +102,14 @@ func newNote(subject, format string, args ...any) *Finding {
 	return f
 }
 
+// failedRead returns the finding about a subject that could not be read, or nil if err is nil.
+func failedRead(subject string, err error) *Finding {
+	if err == nil {
+		return nil
+	}
+	return newFinding(subject).is(Unknown, "%v", err)
+}
+
 // is sets the state and the message.
 func (f *Finding) is(state State, format string, args ...any) *Finding {
 	f.State = state
@@ -134,6 +142,14 @@ func (f *Finding) replaceRemedy(remedy advice.Remedy) *Finding {
 	return f
 }
 
+// ifAbsent replaces the remedy if the subject does not exist.
+func (f *Finding) ifAbsent(remedy advice.Remedy) *Finding {
+	if f.absent {
+		f.replaceRemedy(remedy)
+	}
+	return f
+}
+
 // setTip sets the tip, unless the finding has one already.
 func (f *Finding) setTip(tip advice.Remedy) {
 	if len(f.TipSteps) == 0 {
@@ -144,7 +160,7 @@ func (f *Finding) setTip(tip advice.Remedy) {
 
 // needs adds findings to the dependencies of f. It ignores those that are nil.
 func (f *Finding) needs(others ...*Finding) *Finding {
-	f.DependsOn = append(f.DependsOn, slices.DeleteFunc(slices.Clone(others), func(o *Finding) bool { return o == nil })...)
+	f.DependsOn = append(f.DependsOn, withoutNil(others)...)
 	return f
 }
 
@@ -190,6 +206,11 @@ func (f *Finding) anyProblemAsWarning() *Finding {
 	return copied
 }
 
+// name returns how a root cause calls the subject.
+func (f *Finding) name() string { return cmp.Or(f.title, f.Subject) }
+
+func (f *Finding) isTroubled() bool { return f.State == Problem || f.State == Warning }
+
 // isProblem reports whether the subject itself has a problem, even if that was turned into a warning.
 func (f *Finding) isProblem() bool { return f.State == Problem || f.wasProblem }
 
@@ -226,20 +247,16 @@ func (f *Finding) roots(includeWarnings bool) (roots []Finding) {
 	}
 	for _, d := range f.DependsOn {
 		// A warning is not the cause of a problem, and must not hide it.
-		for _, r := range d.roots(includeWarnings && !f.isProblem()) {
-			if !slices.ContainsFunc(roots, r.sameSubject) {
-				roots = append(roots, r)
-			}
-		}
+		roots = append(roots, d.roots(includeWarnings && !f.isProblem())...)
 	}
+	roots = distinct(roots, func(r Finding) [2]string { return [2]string{r.Subject, r.causeKey} }) // one resource can report several faults
 
 	self := *f
-	self.Subject = cmp.Or(f.title, f.Subject)
+	self.Subject = f.name()
 	self.DependsOn = nil
 
 	// The subject is a root cause itself if no dependency explains its trouble. A blocked deletion and an outage always are.
-	isTroubled := f.State == Problem || f.State == Warning
-	if isTroubled && (len(roots) == 0 || f.deletionBlocked || f.outage) {
+	if f.isTroubled() && (len(roots) == 0 || f.deletionBlocked || f.outage) {
 		return slices.Insert(roots, 0, self)
 	}
 
@@ -257,17 +274,15 @@ func (f *Finding) contains(matches func(*Finding) bool) bool {
 	return matches(f) || slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return d.contains(matches) })
 }
 
-// sameSubject reports whether two root causes have the same subject and fault. One resource can report several faults.
-func (f *Finding) sameSubject(other Finding) bool {
-	return f.Subject == other.Subject && f.causeKey == other.causeKey
-}
-
-// walk visits a finding and all that it depends on, each before its dependencies.
-func (f *Finding) walk(visit func(*Finding)) {
-	visit(f)
-	for _, d := range f.DependsOn {
-		d.walk(visit)
+// find returns a finding and all that it depends on, as far as they match. Each comes before its dependencies.
+func (f *Finding) find(matches func(*Finding) bool) (found []*Finding) {
+	if matches(f) {
+		found = append(found, f)
 	}
+	for _, d := range f.DependsOn {
+		found = append(found, d.find(matches)...)
+	}
+	return found
 }
 
 // fullyChecked reports whether every read for the finding and its dependencies has succeeded.

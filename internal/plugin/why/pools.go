@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/health"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -41,10 +42,7 @@ func (q *inquiry) pools(namespace string, match poolFilter) (findings []*Finding
 			findings = append(findings, q.pool(namespace, p.Name).nilIfOK())
 		}
 	}
-	if outdated := inCeph.outdatedMap(); outdated != nil {
-		findings = append(findings, outdated)
-	}
-	return findings
+	return append(findings, inCeph.outdatedMap())
 }
 
 // pool explains a pool, with the health checks that concern it.
@@ -85,10 +83,7 @@ func (q *inquiry) missingPool(f *Finding, namespace, name string) *Finding {
 		return f.is(Unknown, "did not exist %s ago", inCeph.osdMapAge).needs(q.blockPool(f, namespace, name))
 	}
 
-	var names []string
-	for _, p := range inCeph.osdMap.Pools {
-		names = append(names, p.Name)
-	}
+	names := mapped(inCeph.osdMap.Pools, func(p osd.Pool) string { return p.Name })
 	f.absent = true
 	return f.is(Problem, "does not exist; Ceph has %s", cmp.Or(kit.Few(names), "no pools")).
 		suggest(advice.Do("create the pool, for example as a CephBlockPool in namespace %s", namespace)).
@@ -164,11 +159,9 @@ func (q *inquiry) ownerOf(f *Finding, namespace string, p osd.Pool) advice.Text 
 
 // blockPoolName returns the name of a pool's CephBlockPool, or "".
 func (q *inquiry) blockPoolName(f *Finding, namespace, pool string) string {
-	var list cephv1.CephBlockPoolList
-	q.list(f, &list, client.InNamespace(namespace))
-	for i := range list.Items {
-		if blocknames.Pool(&list.Items[i]) == pool {
-			return list.Items[i].Name
+	for _, blockPool := range q.list[*cephv1.CephBlockPool](&cephv1.CephBlockPoolList{}, client.InNamespace(namespace)).itemsFor(f) {
+		if blocknames.Pool(blockPool) == pool {
+			return blockPool.Name
 		}
 	}
 	return ""
@@ -193,7 +186,7 @@ func (q *inquiry) placementGroups(namespace string, pool osd.Pool) *Finding {
 
 	outage := q.outage(namespace, "osd")
 	down := ofThisPool(outage.ids)
-	f.needs(q.daemons(namespace, "osd", down)...).needs(outage.readFailure.DependsOn...)
+	f.needs(q.daemons(namespace, "osd", down)...).needs(outage.failures...)
 	if mgr := q.mgrProblem(namespace); mgr != nil {
 		return f.is(Unknown, "only a mgr knows the state of its PGs").needs(mgr.problemAsWarning())
 	}
@@ -261,12 +254,7 @@ func (q *inquiry) explainUncleanPGs(f *Finding, namespace string, pool osd.Pool,
 }
 
 // asWarnings applies problemAsWarning to each finding.
-func asWarnings(findings []*Finding) (warnings []*Finding) {
-	for _, f := range findings {
-		warnings = append(warnings, f.problemAsWarning())
-	}
-	return warnings
-}
+func asWarnings(findings []*Finding) []*Finding { return mapped(findings, (*Finding).problemAsWarning) }
 
 // asCausesOf returns copies of causes in which each warning has the given state, which is that of their effect. An OSD that
 // is out is a warning by itself, but a problem if it makes a pool block I/O.
@@ -313,25 +301,20 @@ func (q *inquiry) domainShortage(namespace string, pool osd.Pool, state State) *
 // hiddenShortages explains the pools that lack failure domains although Ceph is healthy. Their PGs keep the copies that have
 // nowhere to go, such as on a disk that was moved, so they are remapped for good.
 func (q *inquiry) hiddenShortages(namespace string) []*Finding {
-	for _, pgs := range q.ceph(namespace).status.PGMap.ByState {
-		if pg.HasState(pgs.State, "remapped") {
-			return q.domainShortages(namespace, anyPool)
-		}
+	if !q.ceph(namespace).hasPGs("remapped") {
+		return nil
 	}
-	return nil
+	return q.domainShortages(namespace, anyPool)
 }
 
 // domainShortages warns of the matching pools that lack failure domains.
 func (q *inquiry) domainShortages(namespace string, match poolFilter) (findings []*Finding) {
 	for _, p := range q.ceph(namespace).usersPoolsFirst() {
-		if !match(p.Name, p.Applications) {
-			continue
-		}
-		if f := q.domainShortage(namespace, p, Warning); f != nil {
-			findings = append(findings, f)
+		if match(p.Name, p.Applications) {
+			findings = append(findings, q.domainShortage(namespace, p, Warning))
 		}
 	}
-	return findings
+	return withoutNil(findings)
 }
 
 // IsCephsOwnPool reports whether a pool holds no data of users, such as .mgr. Ceph reserves the names with a leading dot.
@@ -339,15 +322,9 @@ func IsCephsOwnPool(name string) bool { return strings.HasPrefix(name, ".") }
 
 // usersPoolsFirst returns all pools, with Ceph's own at the end. The first pool of a list often stands for the others.
 func (s *cephState) usersPoolsFirst() []osd.Pool {
-	var users, own []osd.Pool
-	for _, p := range s.osdMap.Pools {
-		if IsCephsOwnPool(p.Name) {
-			own = append(own, p)
-		} else {
-			users = append(users, p)
-		}
-	}
-	return append(users, own...)
+	isOwn := func(p osd.Pool) bool { return IsCephsOwnPool(p.Name) }
+	users := slices.DeleteFunc(slices.Clone(s.osdMap.Pools), isOwn)
+	return append(users, filter(s.osdMap.Pools, isOwn)...)
 }
 
 // pgCount counts the PGs of a pool that serve no I/O, and those that do but are not clean.
@@ -372,6 +349,16 @@ func (c pgCount) remedy(namespace string) advice.Remedy {
 	return health.RecoveryRemedy(namespace)
 }
 
+// servesIO reports whether clients can use a PG in this state.
+func servesIO(state string) bool {
+	return pg.HasState(state, "active") && !pg.HasState(state, "stale") && !pg.HasState(state, "laggy")
+}
+
+// hasPGs reports whether the state of any PG has a word, such as "remapped".
+func (s *cephState) hasPGs(word string) bool {
+	return slices.ContainsFunc(s.status.PGMap.ByState, func(count status.StateCount) bool { return pg.HasState(count.State, word) })
+}
+
 func countPGs(pgs []pg.PG, p osd.Pool) pgCount {
 	count := pgCount{inactiveStates: map[string]bool{}, states: sets.New[string]()}
 	prefix := fmt.Sprintf("%d.", p.ID)
@@ -379,7 +366,7 @@ func countPGs(pgs []pg.PG, p osd.Pool) pgCount {
 		switch {
 		case !strings.HasPrefix(g.ID, prefix):
 			continue
-		case !g.Has("active") || g.Has("stale") || g.Has("laggy"):
+		case !servesIO(g.State):
 			count.inactive++
 			count.inactiveStates[g.State] = true
 		case !pg.Clean(g.State):
@@ -394,12 +381,12 @@ func countPGs(pgs []pg.PG, p osd.Pool) pgCount {
 // because they are the first to lack failure domains.
 func (q *inquiry) uncleanPools(namespace string) []*Finding {
 	inCeph := q.ceph(namespace)
-	if inCeph.failure != nil || q.mgrProblem(namespace) != nil {
+	if !q.mgrAnswers(namespace) {
 		return nil
 	}
 	pgs, err := inCeph.pgs()
 	if err != nil {
-		return []*Finding{newFinding("pools").is(Unknown, "%v", err)}
+		return []*Finding{failedRead("pools", err)}
 	}
 
 	unclean := slices.DeleteFunc(inCeph.usersPoolsFirst(), func(p osd.Pool) bool {

@@ -177,17 +177,19 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 	if v.parameters["clusterID"] == "" {
 		return f.is(Problem, "has no attribute clusterID").suggest(v.Fill(advice.Do("set it to the namespace of the CephCluster {where}")))
 	}
-	return f.needs(q.driver(v), q.profile(v)).needs(q.logins(v, volumeLogins(v, pv))...).needs(q.storage(v)...).
-		needs(q.subvolume(v, pv)...).needs(q.imageUse(v, pv))
+
+	f.needs(q.driver(v), q.profile(v)).needs(q.logins(v, volumeLogins(v, pv))...).needs(q.storage(v)...)
+	if v.Cluster == "" {
+		return f
+	}
+	return f.needs(q.subvolume(v, pv)...).needs(q.imageUse(v, pv))
 }
 
 // class explains a StorageClass: its parameters, its driver, its Secrets and the storage that it names.
 func (q *inquiry) class(name string) *Finding {
 	return q.memoized("class "+name, func() *Finding {
 		sc, f := q.storageClass(name)
-		if f.absent {
-			f.replaceRemedy(advice.Do("create the StorageClass, or recreate the claim with one that exists").Command("kubectl get storageclasses"))
-		}
+		f.ifAbsent(advice.Do("create the StorageClass, or recreate the claim with one that exists").Command("kubectl get storageclasses"))
 		if sc == nil {
 			return f
 		}
@@ -223,16 +225,11 @@ func (v volume) newParameterFinding(name string) *Finding {
 // suggestIfAbsent replaces the remedy of f if its subject, such as a pool, does not exist although a parameter of v names it. create
 // says how to create the subject. If the volume exists, the name was right once, so the subject was probably deleted.
 func (f *Finding) suggestIfAbsent(v volume, parameter string, create advice.Text) *Finding {
-	switch {
-	case !f.absent:
-		return f
-	case v.PV != "":
-		f.replaceRemedy(advice.Do("if it was deleted, %s again, and restore a backup if its data went with it", create).
-			Then("for a volume that was written by hand, correct %s", parameter).Guide(diagnose.ChangeVolume))
-	default:
-		f.replaceRemedy(v.Fill(advice.Do("%s, or correct %s {where}", create, parameter)))
+	if v.PV == "" {
+		return f.ifAbsent(v.Fill(advice.Do("%s, or correct %s {where}", create, parameter)))
 	}
-	return f
+	return f.ifAbsent(advice.Do("if it was deleted, %s again, and restore a backup if its data went with it", create).
+		Then("for a volume that was written by hand, correct %s", parameter).Guide(diagnose.ChangeVolume))
 }
 
 // storage explains the filesystem, the NFS server and the pools of a volume.
@@ -306,9 +303,7 @@ func (q *inquiry) nfsService(v volume) *Finding {
 
 	// The node plugin resolves a short name in its own namespace.
 	f, _ := q.get("Service", cmp.Or(namespace, v.DriverNamespace), name, &corev1.Service{})
-	if f.absent {
-		f.replaceRemedy(v.Fill(advice.Do("set server to rook-ceph-nfs-%s-a.%s.svc {where}", v.parameters["nfsCluster"], v.Cluster)))
-	}
+	f.ifAbsent(v.Fill(advice.Do("set server to rook-ceph-nfs-%s-a.%s.svc {where}", v.parameters["nfsCluster"], v.Cluster)))
 	return f
 }
 
@@ -364,31 +359,23 @@ func (q *inquiry) profile(v volume) *Finding {
 	return f.needs(q.setupOfCSI(v.Cluster))
 }
 
-// driverList holds the Drivers of all namespaces. readFailure collects the failed reads.
-type driverList struct {
-	csiv1.DriverList
-	readFailure Finding
-}
-
-func (q *inquiry) drivers() driverList {
-	return q.memoized("drivers", func() (all driverList) {
-		q.list(&all.readFailure, &all.DriverList)
-		return all
-	})
+// drivers lists the Drivers of all namespaces.
+func (q *inquiry) drivers() listing[*csiv1.Driver] {
+	return q.memoized("drivers", func() listing[*csiv1.Driver] { return q.list[*csiv1.Driver](&csiv1.DriverList{}) })
 }
 
 // driverNamed returns a Driver, or nil if there is none or it is unreadable.
 func (q *inquiry) driverNamed(name string) *csiv1.Driver {
-	all := q.drivers().Items
-	if i := slices.IndexFunc(all, func(d csiv1.Driver) bool { return d.Name == name }); i >= 0 {
-		return &all[i]
+	all := q.drivers().items
+	if i := slices.IndexFunc(all, func(d *csiv1.Driver) bool { return d.Name == name }); i >= 0 {
+		return all[i]
 	}
 	return nil
 }
 
 // driver explains the pods of a driver that a volume needs.
 func (q *inquiry) driver(v volume) *Finding {
-	f := newFinding("CSI driver " + v.Driver).needs(q.drivers().readFailure.DependsOn...)
+	f := newFinding("CSI driver " + v.Driver).needs(q.drivers().failures...)
 	if len(f.DependsOn) > 0 {
 		return f.is(Unknown, "not checked")
 	}
@@ -399,10 +386,7 @@ func (q *inquiry) driver(v volume) *Finding {
 			return f.is(Unknown, "not managed by Castellan")
 		}
 
-		var names []string
-		for _, d := range q.drivers().Items {
-			names = append(names, d.Name)
-		}
+		names := mapped(q.drivers().items, (*csiv1.Driver).GetName)
 		remedy := advice.Do("install a driver of this name").Guide("guides/csi-drivers.md")
 		if v.PV == "" {
 			remedy = remedy.Then("or correct the provisioner {where}")
@@ -424,11 +408,11 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 		options = append(options, client.MatchingFields{"spec.nodeName": node})
 	}
 
-	var pods corev1.PodList
-	if !q.list(f, &pods, options...) {
-		return f
+	pods := q.listPods(options...)
+	if pods.failed() {
+		return f.needs(pods.failures...)
 	}
-	if len(pods.Items) == 0 {
+	if len(pods.items) == 0 {
 		f.absent = true
 		return f.is(Problem, "has no node plugin on %s", cmp.Or(node, "any node")).
 			suggest(advice.Do("let its tolerations and affinity include %s: set them in operatorConfig.driverSpecDefaults.nodePlugin of the chart ceph-csi-drivers, "+
@@ -436,12 +420,14 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 	}
 
 	// A node plugin that has registered with the wrong kubelet directory is ready all the same.
-	failing := slices.DeleteFunc(pointers(pods.Items), func(p *corev1.Pod) bool { return plugin.PodReady(p) && q.registered(f, driver.Name, p.Spec.NodeName) })
+	failing := slices.DeleteFunc(slices.Clone(pods.items), func(p *corev1.Pod) bool {
+		return plugin.PodReady(p) && q.registered(f, driver.Name, p.Spec.NodeName)
+	})
 	if len(failing) == 0 {
-		return f.is(OK, "its node plugin is ready on %s", cmp.Or(node, fmt.Sprintf("%d nodes", len(pods.Items))))
+		return f.is(OK, "its node plugin is ready on %s", cmp.Or(node, fmt.Sprintf("%d nodes", len(pods.items))))
 	}
 
-	plugins := newFinding("node plugins").is(Problem, "%d of %d are not ready", len(failing), len(pods.Items))
+	plugins := newFinding("node plugins").is(Problem, "%d of %d are not ready", len(failing), len(pods.items))
 	plugins.needs(explainFew(failing, func(p *corev1.Pod) *Finding {
 		if !plugin.PodReady(p) {
 			return q.pod(p)
@@ -451,7 +437,7 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 	})...)
 
 	// The volume can still be mounted on the other nodes.
-	if len(failing) < len(pods.Items) {
+	if len(failing) < len(pods.items) {
 		plugins = plugins.problemAsWarning()
 	}
 	return f.needs(plugins)
@@ -460,33 +446,23 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 // registered reports whether a node's kubelet knows a driver. If that cannot be read, it says so in f and returns true.
 func (q *inquiry) registered(f *Finding, driver, node string) bool {
 	type index struct {
-		drivers     map[[2]string]bool
-		readFailure Finding
+		drivers  map[string][]storagev1.CSINodeDriver
+		failures []*Finding
 	}
 	all := q.memoized("csinodes", func() index {
-		found := index{drivers: map[[2]string]bool{}}
-		var list storagev1.CSINodeList
-		q.list(&found.readFailure, &list)
-		for _, n := range list.Items {
-			for _, d := range n.Spec.Drivers {
-				found.drivers[[2]string{n.Name, d.Name}] = true
-			}
+		list := q.list[*storagev1.CSINode](&storagev1.CSINodeList{})
+		byNode := map[string][]storagev1.CSINodeDriver{}
+		for _, n := range list.items {
+			byNode[n.Name] = n.Spec.Drivers
 		}
-		return found
+		return index{byNode, list.failures}
 	})
 
-	if readFailure := all.readFailure.DependsOn; len(readFailure) > 0 {
-		if !slices.Contains(f.DependsOn, readFailure[0]) {
-			f.needs(readFailure...)
-		}
-		return true
+	if len(all.failures) == 0 {
+		return slices.ContainsFunc(all.drivers[node], func(d storagev1.CSINodeDriver) bool { return d.Name == driver })
 	}
-	return all.drivers[[2]string{node, driver}]
-}
-
-func pointers(pods []corev1.Pod) (all []*corev1.Pod) {
-	for i := range pods {
-		all = append(all, &pods[i])
+	if !slices.Contains(f.DependsOn, all.failures[0]) {
+		f.needs(all.failures...)
 	}
-	return all
+	return true
 }
