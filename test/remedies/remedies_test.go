@@ -33,7 +33,7 @@ type situation struct {
 func situations(yield func(string, situation) bool) {
 	for _, subject := range []map[string]situation{
 		osdSituations, replacementSituations, refusalSituations, nodeSituations, fencingSituations, monSituations, recoverySituations,
-		rolloutSituations, settingSituations, stopSituations, stretchSituations, poolSituations, mirroringSituations,
+		rolloutSituations, settingSituations, stopSituations, stretchSituations, poolSituations, mirroringSituations, unknownKeySituations,
 	} {
 		for name, s := range subject {
 			if !yield(name, s) {
