@@ -126,16 +126,25 @@ func (q *inquiry) isRefuted(namespace string, r cephv1.Problem) bool {
 	inCeph := q.ceph(namespace)
 	osds := inCeph.status.OSDMap
 	allServe := inCeph.status.PGMap.AllClean() && osds.NumUp == osds.NumOSDs
-	return map[string]bool{
-		"NoQuorum":            true,
-		"MonOutOfQuorum":      slices.Contains(inCeph.status.QuorumNames, strings.TrimPrefix(r.Subject, "mon.")),
-		"CephHealthError":     inCeph.status.Health.Status != status.HealthErr,
-		"NoOSDs":              osds.NumOSDs > 0,
-		"OSDsNotUp":           osds.NumUp > 0,
-		"OSDDown":             inCeph.nodeByName[r.Subject].Status == "up",
-		budget.ReasonNotClean: allServe,
-		budget.ReasonOSD:      allServe && plugin.InProgress(r, q.Now()), // a refusal can also last, as for a pool's min_size or outdated statistics
-	}[r.Reason]
+	switch r.Reason {
+	case "NoQuorum":
+		return true
+	case "MonOutOfQuorum":
+		return slices.Contains(inCeph.status.QuorumNames, strings.TrimPrefix(r.Subject, "mon."))
+	case "CephHealthError":
+		return inCeph.status.Health.Status != status.HealthErr
+	case "NoOSDs":
+		return osds.NumOSDs > 0
+	case "OSDsNotUp":
+		return osds.NumUp > 0
+	case "OSDDown":
+		return inCeph.nodeByName[r.Subject].Status == "up"
+	case budget.ReasonNotClean:
+		return allServe
+	case budget.ReasonOSD:
+		return allServe && plugin.InProgress(r, q.Now()) // a refusal can also last, as for a pool's min_size or outdated statistics
+	}
+	return false
 }
 
 // setFromReport takes the state, the message and the remedy from a problem that the operator reports in the status of obj.
