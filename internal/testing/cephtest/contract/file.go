@@ -175,6 +175,7 @@ func (s *suite) fsSchedules(t *testing.T) {
 	if err != nil || len(have) != 1 || !want.Matches(have[0].Schedule) || !have[0].Active || !maps.Equal(have[0].Retention, r) {
 		t.Fatalf("got %+v, %v", have, err)
 	}
+	s.send(t, ceph.ToMgr, 0, ceph.Cmd("fs snap-schedule activate", "fs", mdsFS, "path", "/a"))
 	s.apply(t, 0, r.Remove(mdsFS, "/a"), have[0].Remove())
 	s.apply(t, syscall.ENOENT, have[0].Remove())
 	prints(t, "[]")(fs.Schedules(t.Context(), s.c, mdsFS, "/a"))
