@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/runtime"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -73,7 +74,7 @@ func runAsRookCeph(t *testing.T, line string) string {
 // The kubeconfig selects another cluster's namespace. A script for Rook's plugin must not act on that cluster.
 func TestRookCephDefaultsToItsOwnNamespace(t *testing.T) {
 	scheme := runtime.NewScheme()
-	if err := cephv1.AddToScheme(scheme); err != nil {
+	if err := errors.Join(cephv1.AddToScheme(scheme), clientgoscheme.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
 	connect := func(clientcmd.ClientConfig, string) (*plugin.Plugin, string, error) {
