@@ -54,7 +54,7 @@ func (r *volumeRig) timeCommands(config *rest.Config, count int) {
 	volume := benchVolume{claimedVolume, count - 1}
 	orphan := func(fromEnd int) benchVolume { return benchVolume{orphanVolume, count - fromEnd} }
 	r.ceph.SetImageLoads("block", map[string][6]float64{volume.name(): {1}})
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateHybridIdentity()
 	r.must(err)
 	fill := strings.NewReplacer(
 		"NAMESPACE", volume.claim().Namespace, "BOUND_PVC", volume.claim().Name, "SUBVOLUME", orphan(10).name(),

@@ -57,7 +57,9 @@ func TestRetiredConditionsGoAndOthersStay(t *testing.T) {
 
 		w.settle()
 		got := w.cluster().Status
-		entries := func(s cephv1.ClusterStatus) [3]int { return [3]int{len(s.Conditions), len(s.Problems), len(s.Components)} }
+		entries := func(s cephv1.ClusterStatus) [3]int {
+			return [3]int{len(s.Conditions), len(s.Problems), len(s.Components)}
+		}
 		if entries(got) != entries(before.Status) {
 			t.Errorf("after %s, the status is %+v, want it as before", status, got)
 		}

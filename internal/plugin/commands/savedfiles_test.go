@@ -45,7 +45,7 @@ func checkValues(t *testing.T, args ...string) (text string, blocked bool, _ err
 
 // backupWithKey returns the file of a small backup, and its private key as age-keygen writes it.
 func backupWithKey(t *testing.T) (file, key string) {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -107,7 +107,8 @@ func findReplacement(ctx context.Context, c client.Reader, key client.ObjectKey,
 		return earlier.Name, nil, nil
 	}
 
-	recreated := fmt.Sprintf("PVC %s has the volume of an earlier PVC %s; if the present one is not empty and is meant, pass --with pv/%s", key, otherKey, present.Name)
+	recreated := fmt.Sprintf("PVC %s has the volume of an earlier PVC %s; if the present one is not empty and is meant, pass --with pv/%s",
+		key, otherKey, present.Name)
 	if !isHeld(earlier, key) {
 		return "", nil, errors.New(recreated)
 	}

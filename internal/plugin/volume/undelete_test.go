@@ -124,7 +124,8 @@ func TestInterruptedUndeleteNeitherExpiresNorOpensTheVolume(t *testing.T) {
 		}
 		pv := readVolume(t, store, "pv")
 		wantExpiry := failing <= stopExpiryWrite
-		if _, expires := volumes.Expiry(pv); expires != wantExpiry || !(volumes.Deleted(pv) || volumes.Claim(pv) == to.String()) {
+		isKept := volumes.Deleted(pv) || volumes.Claim(pv) == to.String()
+		if _, expires := volumes.Expiry(pv); expires != wantExpiry || !isKept {
 			t.Errorf("failing write %d: the volume is %+v, want expires=%t, and it released or reserved for its PVC", failing, pv, wantExpiry)
 		}
 

@@ -215,7 +215,7 @@ func unpack(to io.Writer, compressed io.Reader) (size int64, _ error) {
 	if err != nil {
 		return 0, err
 	}
-	return io.Copy(to, plain) //nolint:gosec // decrypt limits the size
+	return io.Copy(to, plain) // decrypt limits the size
 }
 
 // whyUnreadable replaces an error that might quote the file.
