@@ -16,7 +16,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -116,7 +115,7 @@ func newCluster(t *testing.T, env kit.Env) *cluster {
 		accounts = append(accounts, driver+"-ctrlplugin-sa", driver+"-nodeplugin-sa")
 	}
 	for _, name := range accounts {
-		c.must(c.Client.Create(t.Context(), &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}))
+		c.must(c.Client.Create(t.Context(), &corev1.ServiceAccount{Namespace: namespace, Name: name}))
 	}
 	return c
 }
