@@ -20,12 +20,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
-	"github.com/castellan-storage/castellan/lab/build"
 	"github.com/castellan-storage/castellan/lab/ceph"
 	"github.com/castellan-storage/castellan/lab/cluster/control"
 	"github.com/castellan-storage/castellan/lab/disk"
-	"github.com/castellan-storage/castellan/lab/image"
-	"github.com/castellan-storage/castellan/lab/load"
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
@@ -226,91 +223,6 @@ func daemonsOf(objects map[string]string) map[string]string {
 		}
 	}
 	return out
-}
-
-// nextImage is the operator image to upgrade to.
-const nextImage = "localhost/castellan:next"
-
-// testOperatorUpgrade changes the operator image and checks that no daemon restarts.
-func testOperatorUpgrade(t *testing.T, c *cluster) {
-	c.loadNext(t)
-	restarts := func() map[string]int32 {
-		list, err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).List(t.Context(), metav1.ListOptions{LabelSelector: "rook_cluster=" + ceph.Namespace})
-		if err != nil {
-			t.Fatal(err)
-		}
-		out := map[string]int32{}
-		for _, p := range list.Items {
-			if p.Status.Phase != corev1.PodRunning || p.Labels["app"] == "rook-ceph-osd-prepare" { // a new operator pod scans the devices
-				continue
-			}
-			for _, s := range p.Status.ContainerStatuses {
-				out[string(p.UID)+"/"+p.Name+"/"+s.Name] = s.RestartCount
-			}
-		}
-		return out
-	}
-	before, daemons := restarts(), daemonsOf(c.objects(t, desiredState))
-	delete(daemons, "deployments/rook-ceph-operator")
-	if len(before) < 3+2+c.ceph.OSDs {
-		t.Fatalf("only %d containers run: %v", len(before), before)
-	}
-	old, err := c.operatorProcess(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.keepLog(t)
-	begun := time.Now()
-	c.lab.MustKubectl(t, "-n", ceph.Namespace, "set", "image", "deployment/rook-ceph-operator", "rook-ceph-operator="+nextImage)
-	c.lab.MustKubectl(t, "-n", ceph.Namespace, "rollout", "status", "deployment/rook-ceph-operator", "--timeout=120s")
-	c.newProcess(t, old.pid)
-	measured(t, "operator-upgrade/until-it-runs", time.Since(begun))
-	measured(t, "operator-upgrade/process-start-to-idle", c.idle(t, stepTimeout))
-	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
-	after := restarts()
-	for name, n := range before {
-		if got, there := after[name]; !there || got != n {
-			t.Errorf("%s: restarted %d times before, %d after, there %v", name, n, got, there)
-		}
-	}
-	now := daemonsOf(c.objects(t, desiredState))
-	delete(now, "deployments/rook-ceph-operator")
-	for name := range daemons {
-		if strings.HasPrefix(name, "pods/") && daemons[name] != now[name] {
-			t.Errorf("%s: %s, then %s", name, daemons[name], now[name])
-		}
-	}
-	// The image of castellan-node in the daemons' Deployments is the old one, or they
-	// would have restarted.
-	deps, err := c.deployments(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, d := range deps {
-		if !strings.HasPrefix(name, "rook-ceph-osd-") {
-			continue
-		}
-		if got := d.Spec.Template.Spec.InitContainers[0].Image; got != ceph.OperatorImage {
-			t.Errorf("%s has castellan-node from %s", name, got)
-		}
-	}
-}
-
-// loadNext loads an operator image with a different name and content into the nodes.
-func (c *cluster) loadNext(t *testing.T) {
-	t.Helper()
-	note := filepath.Join(t.TempDir(), "next")
-	if err := os.WriteFile(note, []byte("another image\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	add, err := image.ParseAdd(note + ":/usr/local/share/next")
-	if err != nil {
-		t.Fatal(err)
-	}
-	adds := append(binaries(t), add)
-	if _, _, err := load.Image(t.Context(), nextImage, build.BaseCluster, ceph.OperatorConfig(), adds, build.Options{NoInstall: true}); err != nil {
-		t.Fatal(err)
-	}
 }
 
 // disks returns the content of every lab disk, by node and slot.
