@@ -104,8 +104,8 @@ sections:
       since: 2027-01-01T11:00:00Z
       limits: RBD with the stand-in, in workloads modeled on Rook 1.17; the rest only in simulation
     - name: "[Upgrades of Castellan](operations/upgrading.md#upgrade-the-operator) and the way back, the small node image"
-      tests: TestSelfUpgrade TestSelfUpgradeWithFlux TestRelease
-      limits: A release that changes a pod template restarts those daemons. No release has raised the version of the stored state yet. The upgrade from `helm template` has no recorded run
+      tests: TestSelfUpgrade TestSelfUpgradeFromTemplates TestSelfUpgradeWithFlux TestRelease
+      limits: A release that changes a pod template restarts those daemons. No release has raised the version of the stored state yet.
     - name: "[Rolling updates](operations/upgrading.md) and their revert"
       tests: TestMajorUpgrade
       limits: Whole racks and large clusters only in simulation. Daemons that were failing already only in simulation.
