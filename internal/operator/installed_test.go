@@ -100,6 +100,14 @@ func TestWithoutCSIKinds(t *testing.T) {
 		t.Fatalf("want a log line that names the missing CRD, got:\n%s", log.String())
 	}
 
+	// The first manager only migrates the state. The CRD must still be missing when the second one starts.
+	eventually(t, "a second manager", func() error {
+		if strings.Count(log.String(), "some CRDs are not installed") < 2 {
+			return errors.New("it has not started")
+		}
+		return nil
+	})
+
 	// This profile refers to a connection that does not exist, so its phase becomes Failed once the CSI controllers run.
 	profile := &csiv1.ClientProfile{Name: "p", Namespace: ns}
 	profile.Spec.CephConnectionRef.Name = "none"

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
@@ -145,9 +146,10 @@ func TestRetention(t *testing.T) {
 		return operator.Patch(ctx, expiring, client.MergeFrom(before))
 	}
 
-	// A step expects the volume's reclaim policy, labels and annotations, as fmt prints them.
+	// A step expects the volume's reclaim policy, labels and annotations, as fmt prints them. A saved PVC is shown by its name.
 	const protected = "Delete map[castellan.ceph.io/retention:1s] map[other:kept]"
-	retained := fmt.Sprintf("Retain map[%s:%s castellan.ceph.io/retention:1s] map[other:kept]", names.DeletedPVCLabel, pvcs[expiring.Name].UID)
+	const saved = "map[castellan.ceph.io/saved-pvc:expiring other:kept]"
+	retained := fmt.Sprintf("Retain map[%s:%s castellan.ceph.io/retention:1s] "+saved, names.DeletedPVCLabel, pvcs[expiring.Name].UID)
 	for _, step := range []struct {
 		pv   *corev1.PersistentVolume
 		do   func() error
@@ -155,7 +157,7 @@ func TestRetention(t *testing.T) {
 	}{
 		{pv: expiring, do: bind(expiring), want: protected},
 		{pv: expiring, do: deletePVC, want: retained},
-		{pv: expiring, do: func() error { return cmp.Or(setPhase(expiring, corev1.VolumeReleased)(), expire()) }, want: "Delete map[] map[other:kept]"},
+		{pv: expiring, do: func() error { return cmp.Or(setPhase(expiring, corev1.VolumeReleased)(), expire()) }, want: "Delete map[] " + saved},
 		{pv: keptByUser, do: bind(keptByUser), want: protected},
 		{pv: keptByUser, do: userSetsRetain, want: "Retain map[] map[other:kept]"},
 	} {
@@ -165,7 +167,11 @@ func TestRetention(t *testing.T) {
 		}
 		eventually(t, step.want, func() error {
 			err := c.Get(ctx, client.ObjectKeyFromObject(pv), pv)
-			if got := fmt.Sprint(pv.Spec.PersistentVolumeReclaimPolicy, " ", pv.Labels, pv.Annotations); got != step.want {
+			annotations := maps.Clone(pv.Annotations)
+			if pvc := volumes.SavedPVC(pv, client.ObjectKeyFromObject(pvcs[pv.Name])); pvc != nil {
+				annotations[names.SavedPVCAnnotation] = pvc.Name
+			}
+			if got := fmt.Sprint(pv.Spec.PersistentVolumeReclaimPolicy, " ", pv.Labels, annotations); got != step.want {
 				return cmp.Or(err, fmt.Errorf("it has %s", got))
 			}
 			return err

@@ -264,8 +264,10 @@ func TestUndeleteSurvivesAKillAtEachWrite(t *testing.T) {
 		must(t, s.c.Delete(t.Context(), s.pvc("data")))
 		s.awaitPhase(s.old, corev1.VolumeReleased)
 
+		// Other tests leave CephClusters on this API server, which have no operator that could search them for orphans.
+		deletion := volume.Deletion{PVC: s.data, Cluster: "none"}
 		run(s, func(p *plugin.Plugin) error {
-			_, err := volume.Undelete(t.Context(), p, volume.Deletion{PVC: s.data}, "")
+			_, err := volume.Undelete(t.Context(), p, deletion, "")
 			return err
 		}, func() {})
 
