@@ -75,6 +75,11 @@ func runBenchOperator(dir string) error {
 		return err
 	}
 	p.servePlugin(context.WithValue(ctx, forPlugin{}, true))
+
+	// The first manager only migrates the stored state.
+	if err := p.manage(ctx); !errors.Is(err, errMigrated) {
+		return err
+	}
 	return p.manage(ctx)
 }
 
