@@ -62,8 +62,9 @@ func startReplacement(state State, old string) Action {
 		if action, ok := abandonPrepared(state); ok {
 			return action
 		}
-		return blocked("MonOutOfQuorum", "mon %s is not replaced while the new pod template fails", old).
-			withRemedy(advice.Do("fix or revert the spec").Then("if the mon that is not back has failed for another reason, delete its Deployment"))
+
+		// The rollout reports the remedy, because only it knows which mon has failed with that template.
+		return blocked("MonOutOfQuorum", "mon %s is not replaced while the new pod template fails", old)
 	}
 
 	// A replacement copies its store from the other mons, and there are none.
