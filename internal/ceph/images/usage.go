@@ -71,20 +71,12 @@ func (r Reader) Measure(ctx context.Context, images []Usage, pools map[int]strin
 	var mu sync.Mutex
 	unmapped := map[string][]unmappedImage{} // by data pool
 	err := progress.Each(ctx, ceph.ParallelReads, images, func(ctx context.Context, usage *Usage) error {
-		details, exists, err := r.Details(ctx, usage.Image, pools)
-		if err != nil || !exists {
-			return err
-		}
-
-		usage.Size = details.Size
-		if details.hasObjectMap {
-			return r.readObjectMap(ctx, usage, details.objectSize)
-		}
-
-		mu.Lock()
-		defer mu.Unlock()
-		unmapped[details.objectPool] = append(unmapped[details.objectPool], unmappedImage{details, usage})
-		return nil
+		return r.measure(ctx, usage, pools, func(details Details) error {
+			mu.Lock()
+			defer mu.Unlock()
+			unmapped[details.objectPool] = append(unmapped[details.objectPool], unmappedImage{details, usage})
+			return nil
+		})
 	})
 	if err != nil {
 		return err
@@ -99,6 +91,15 @@ func (r Reader) Measure(ctx context.Context, images []Usage, pools map[int]strin
 
 // Estimate is Measure for one image, at a cost that does not depend on its pool: without an object map, it takes a Sample.
 func (r Reader) Estimate(ctx context.Context, usage *Usage, pools map[int]string) error {
+	return r.measure(ctx, usage, pools, func(details Details) error {
+		used, _, err := r.Sample(ctx, details)
+		usage.Used = &used
+		return err
+	})
+}
+
+// measure sets the Size of an image, and its Used from the object map. For an image without that map, it calls withoutMap instead.
+func (r Reader) measure(ctx context.Context, usage *Usage, pools map[int]string, withoutMap func(Details) error) error {
 	details, exists, err := r.Details(ctx, usage.Image, pools)
 	if err != nil || !exists {
 		return err
@@ -108,9 +109,7 @@ func (r Reader) Estimate(ctx context.Context, usage *Usage, pools map[int]string
 	if details.hasObjectMap {
 		return r.readObjectMap(ctx, usage, details.objectSize)
 	}
-	used, _, err := r.Sample(ctx, details)
-	usage.Used = &used
-	return err
+	return withoutMap(details)
 }
 
 // number decodes a little-endian integer of up to 8 bytes. A missing one is 0.
