@@ -172,7 +172,7 @@ func (w *world) until(what string, isTrue func() bool) {
 	w.T.Helper()
 	for rounds := 0; !isTrue(); rounds++ {
 		if rounds == 500 {
-			w.T.Fatalf("waited in vain until %s", what)
+			w.T.Fatalf("timed out waiting until %s", what)
 		}
 		w.Step()
 	}
