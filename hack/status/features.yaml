@@ -195,13 +195,13 @@ sections:
       limits: Kernel clients only. The passphrase is in a Secret, never in a KMS.
     - name: The [recipes for everyday tasks](how-do-i.md), on a cluster from the charts
       tests: TestRecipes
-      limits: On the host network, without the PG autoscaler, and without an ingress controller. A recipe says which of its steps have not run. Never with a load balancer, a Gateway or disks of several classes. No lifecycle rule has deleted an object. No test covers the schedules of csi-addons, the way out of a full cluster, or the repair of a volume's filesystem.
+      limits: On the host network, without the PG autoscaler, and without an ingress controller. The recipes that end with `volume swap` have changed since this result. A recipe says which of its steps have not run. Never with a load balancer, a Gateway or disks of several classes. No lifecycle rule has deleted an object. No test covers the schedules of csi-addons, the way out of a full cluster, or the repair of a volume's filesystem.
     - name: "[Undeleting a PVC](guides/undelete.md), [space and load by PVC](guides/volume-usage.md)"
       tests: TestUndelete TestVolumeUsage TestManyVolumes TestCephCSI
       limits: Space and load only with the stand-in. No load for CephFS volumes.
     - name: "[Giving a PVC another volume](guides/volume-swap.md)"
       tests: TestVolumeSwap TestVolSync
-      limits: Only RBD volumes, and a directory on a node in place of another driver
+      limits: Only RBD volumes, and a directory on a node in place of another driver. A manifest in Git that asks for more than the new volume has can still get an empty volume; both volumes then stay.
     - name: "[RBD mirroring](guides/disaster-recovery.md) by snapshots, failover and failback"
       tests: TestDisasterRecovery TestVolumeReplication
       limits: Both Ceph clusters are in one Kubernetes cluster. Never with Ramen. Other modes only in simulation. No site was retired with csi-addons.
