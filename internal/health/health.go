@@ -76,6 +76,13 @@ func (c Check) Remedy(namespace string) advice.Remedy {
 	return inNamespace(c.rule.remedy.stepsFor(append([]string{c.Message}, c.Details...)), namespace)
 }
 
+// StopsRecovery reports whether the check is about a flag under which Ceph makes no missing copies.
+func (c Check) StopsRecovery() bool {
+	return c.Code == "OSDMAP_FLAGS" && recoveryFlags.MatchString(c.Message)
+}
+
+var recoveryFlags = regexp.MustCompile(`\b(norecover|nobackfill)\b`)
+
 // Names returns what the check names, once each and in the forms of Subject.Names.
 func (c Check) Names() []string {
 	return slices.Compact(slices.Sorted(slices.Values(c.named)))

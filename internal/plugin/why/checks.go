@@ -27,6 +27,15 @@ import (
 func (q *inquiry) checkFinding(namespace string, check health.Check) *Finding {
 	f := q.newCephFinding(namespace, check.Code)
 	f.healthCheck = true
+
+	// Such a flag is harmless until PGs need the recovery in order to serve I/O.
+	inactive, _ := q.ceph(namespace).status.PGMap.Except(func(state string) bool { return !pg.AwaitsRecovery(state) })
+	if check.StopsRecovery() && inactive != "" {
+		check.Problem = true
+		check.Muted = false
+		check.Message += ", so I/O stays blocked on the PGs that need a recovery"
+	}
+
 	if check.Muted {
 		return f.is(OK, "muted: %s", check.Message)
 	}

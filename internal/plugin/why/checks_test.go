@@ -61,3 +61,30 @@ func TestRemedyFitsTheStateOfThePGs(t *testing.T) {
 		}
 	}
 }
+
+func TestFlagIsAProblemIfItKeepsPGsInactive(t *testing.T) {
+	const waiting = "undersized+degraded+remapped+backfill_wait+peered"
+	for _, c := range []struct {
+		flags, pgState string
+		muted          bool
+		want           State
+	}{
+		{flags: "norecover", pgState: waiting, want: Problem},
+		{flags: "noout,nobackfill", pgState: waiting, muted: true, want: Problem},
+		{flags: "noout", pgState: waiting, want: Warning},
+		{flags: "norecover", pgState: "active+undersized+degraded+remapped+backfill_wait", want: Warning},
+		{flags: "norecover", pgState: "undersized+degraded+peered", want: Warning},
+	} {
+		var inCeph cephState
+		if err := json.Unmarshal([]byte(`{"pgmap":{"num_pgs":1,"pgs_by_state":[{"state_name":"`+c.pgState+`","count":1}]}}`), &inCeph.status); err != nil {
+			t.Fatal(err)
+		}
+		q := inquiry{cache: map[string]any{"ceph ns": &inCeph, "cephcluster ns": &cephv1.CephCluster{}}}
+
+		check := health.Reported("OSDMAP_FLAGS", "HEALTH_WARN", c.flags+" flag(s) set")
+		check.Muted = c.muted
+		if got := q.checkFinding("ns", check); got.State != c.want {
+			t.Errorf("%+v: the state is %s: %s", c, got.State, got.Message)
+		}
+	}
+}
