@@ -98,7 +98,6 @@ func (s *simulation) finished() error {
 // accepts selects the causes that the user reads past.
 func (s *simulation) accepts(cause why.Finding) bool {
 	o, aboutOSD := s.subjectOf(cause)
-	cl, _ := s.getCluster(s.ctx)
 
 	switch {
 	case slices.Contains([]string{kit.ReasonHasDependents, "InvalidRetention", "EndOfLife"}, cause.Reason):
@@ -107,8 +106,6 @@ func (s *simulation) accepts(cause why.Finding) bool {
 		return false
 	case cause.Reason == follow.Diagnosed && aboutOSD && slices.Contains(s.ceph.RunningOSDs(), o.id):
 		return true // the fake Ceph's clock is ahead of the operator's here, so an OSD that has restarted seems to flap
-	case strings.HasPrefix(cause.Subject, "mon.") && strings.HasSuffix(cause.Subject, " on node "+cl.Annotations[names.NodeMaintenanceAnnotation]):
-		return true // its only step reads a log, and the step that ends the maintenance is printed further down
 	case strings.HasPrefix(cause.Subject, "PersistentVolumeClaim "+appNamespace+"/"):
 		return true // no simulated controller binds the applications' PVCs
 	case s.git != nil && (cause.Reason == loss.Reason || s.finished() == nil):
@@ -169,6 +166,13 @@ func (s *simulation) handFor(cause why.Finding) follow.Hand {
 	for _, command := range commandsOf(cause) {
 		if hand := s.handForCommand(command); hand != nil {
 			return hand
+		}
+	}
+
+	// The steps for a crashing mon only read its log. The line below them says what keeps the operator from replacing it.
+	for _, step := range cause.TipSteps {
+		if endsOwnHold.MatchString(step.Command) {
+			return func(a follow.Advice) error { return a.Run(step.Command) }
 		}
 	}
 

@@ -250,6 +250,9 @@ var pastFailures = map[string]history{
 		{"drain in turn", 34, 0}, {"upgrade", 15, 0}, {"part way", 3, 0}, {"API errors", 20, 0}, {"expect progress", 34, 0},
 		{"boot", 17, 0},
 	}},
+	"a mon crashes on a node whose maintenance was never ended": {shape{4, "raw", "size 3"}, 0, 0, []event{
+		{"container statuses", 0, 0}, {"maintenance", 0, 2}, {"dead mon", 0, 2},
+	}},
 	// The next two are written by hand, so that CI plays every one of gitKinds.
 	"every kind is renamed and pruned, and reverted in time": {shape{3, "raw, one disk", "size 3"}, 20, 1, []event{
 		{"start Git", 0, 0}, {"Git rename", 0, 0}, {"Git rename", 9, 0}, {"Git rename", 2, 0}, {"Git rename", 19, 0}, {"Git rename", 13, 0},

@@ -117,6 +117,9 @@ func (s State) describeOutlook(id string) (outlook string, remedy advice.Remedy)
 	replacedFirst := s.failsOver(mon) && s.timeout(id) < s.Spec.CheckInterval
 
 	switch {
+	case s.excusedByMaintenance(id) && mon.Scheduled:
+		return "it is not replaced during the node maintenance",
+			advice.Do("when the work is done, end the maintenance").Plugin(s.Namespace, "node maintenance stop %s", mon.PodNode)
 	case s.excusedByMaintenance(id):
 		return "it is not replaced during the node maintenance", nil
 	case mon.OutSince.IsZero():
