@@ -35,7 +35,7 @@ type monEdits struct {
 	// failedMove is the latest record of a failed move, and failedByFault whether its attempt was obstructed.
 	failedMove    string
 	failedByFault bool
-	// hasOwnClass is true once ownClass has been created.
+	// hasOwnClass is true while ownClass exists.
 	hasOwnClass bool
 }
 
@@ -228,6 +228,9 @@ func (s *simulation) endMonEdits() error {
 	if mustMove && usesHostNetwork(cl) && len(s.nodes()) <= cl.Spec.Mon.Count {
 		err = errors.Join(err, s.switchNetwork(0))
 	}
+
+	// An operator that still sees the earlier spec may now name the class in a PVC, which nothing can bind.
+	s.monEdits.hasOwnClass = false
 	return errors.Join(err, client.IgnoreNotFound(s.client.Delete(s.ctx, &storagev1.StorageClass{Name: ownClass})))
 }
 

@@ -16,6 +16,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
@@ -466,8 +468,10 @@ func (v survey) awaitsMon() bool {
 func (v survey) monTasks() []task {
 	excluded := nodeWithoutMons(v.cluster)
 	hosts := map[string]bool{}
-	for _, p := range v.podsWhere(v.isMonInQuorum) {
-		hosts[p.Spec.NodeName] = true
+	for _, p := range slices.Concat(v.pods, v.evicted) { // an evicted mon runs on if only its kubelet has died
+		if v.isMonInQuorum(p) {
+			hosts[p.Spec.NodeName] = true
+		}
 	}
 
 	count := v.cluster.Spec.Mon.Count
@@ -526,10 +530,10 @@ func (v survey) replacementTasks() (tasks []task) {
 			why = inMaintenance
 		case !v.canReplaceInPlace(o):
 			refusedForWidePool := v.widePoolUndersized && v.replacementSays(o, "pool "+widePool)
-			why = cmp.Or(dataOffline.when(v.anyPG("stale")), nowhereToDrain.when(!v.canEmpty(o.id)), poolTooWide.when(refusedForWidePool))
+			why = cmp.Or(dataOffline.when(v.anyPG("stale")), nowhereToDrain.when(!v.canEmpty(o)), poolTooWide.when(refusedForWidePool))
 		case v.isDeadCanary(o) && !o.mayLoseACopy():
 			// The disk may be intact, so its copy is given up only with the consent that the status asks for.
-			why = deadCanary.when(!v.canEmpty(o.id) && v.replacementSays(o, "--one-copy-fewer"))
+			why = deadCanary.when(!v.canEmpty(o) && v.replacementSays(o, "--one-copy-fewer"))
 		}
 		tasks = append(tasks, task{what: fmt.Sprintf("rule replacement-ends: a replacement or removal does not end: osd.%d", o.id), excuse: why, limit: stallLimit})
 	}
@@ -583,10 +587,15 @@ func (v survey) canMove(o osd) bool {
 
 // canEmpty tries on a copy of Ceph whether an OSD becomes safe to destroy once it is out and stopped, and no other
 // becomes nearfull.
-func (v survey) canEmpty(id int) bool {
+func (v survey) canEmpty(o osd) bool {
 	const recoveryTicks = 60
+	id := o.id
 	trial := v.ceph.Fork(v.t)
 	if cephosd.Out(id).Do(v.ctx, trial) != nil {
+		return false
+	}
+	// A removed OSD also leaves the CRUSH map, which gives its data other places.
+	if o.Annotations[names.RemoveAnnotation] != "" && crush.Reweight(ceph.OSDName(id), 0).Do(v.ctx, trial) != nil {
 		return false
 	}
 	trial.Tick(recoveryTicks)
