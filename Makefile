@@ -184,7 +184,7 @@ manifests: ## generate the charts' value types, and the manifests in deploy/ fro
 	hack/manifests
 
 .PHONY: release
-release: ## build the images, charts, manifests, plugin, SBOMs and notes of the checked-out tag into dist/ (publishes nothing)
+release: ## build the images, charts, manifests, plugin, SBOMs and notes of the checked-out tag into dist/, if govulncheck passes (publishes nothing)
 	hack/release $(VERSION)
 
 .PHONY: docs

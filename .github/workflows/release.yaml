@@ -22,7 +22,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3.2.1
         with: {micromamba-version: 2.9.0-0, init-shell: none}
       - run: sudo hack/packages buildah crun jq qemu-user-static
-      - run: make govulncheck release VERSION="$GITHUB_REF_NAME"
+      - run: make release VERSION="$GITHUB_REF_NAME"
       - uses: sigstore/cosign-installer@881c63bd87e38389154debd8331404ce7ca8a3ab # v4.1.4
       - name: Sign the images and the checksums
         run: |

@@ -43,7 +43,8 @@ const (
 // TestRelease builds a release and follows the guide to offline installs in both ways, with nothing but the release's files and a
 // registry that requires a login. Only the images of Ceph and the CSI drivers are on the nodes beforehand.
 // Each subtest can run alone: -run '^TestRelease$/^helm$'.
-// The subtest reproducible compares a second build. The subtest lifecycle upgrades the charts under load, follows the uninstall guide in
+// The subtest reproducible compares a second build, and in the subtest vulnerable the build is refused.
+// The subtest lifecycle upgrades the charts under load, follows the uninstall guide in
 // both ways, and runs cluster-production.yaml on the same disks, without metadata devices. The test installs Debian's buildah, skopeo and
 // docker-registry, and starts labs of its own.
 func TestRelease(t *testing.T) {
@@ -94,7 +95,23 @@ func TestRelease(t *testing.T) {
 			t.Errorf("a second build differs:\n%s", diff)
 		}
 	})
+	t.Run("vulnerable", func(t *testing.T) {
+		checkout := newCheckout(t, t.TempDir(), "022")
+		out, err := checkout.command(t.Context(), makeRelease(t, "vulnerable")).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "GO-0000-0002") {
+			t.Errorf("make release has ended with %v, want it to name the vulnerability:\n%s", err, out)
+		}
+		checkout.run(t, "test ! -e dist")
+	})
 	t.Run("lifecycle", testInstallationLifecycle)
+}
+
+// makeRelease returns the command that builds a release. It takes the vulnerabilities from a folder of testdata/vulndb, so
+// that the result does not depend on the day.
+func makeRelease(t *testing.T, database string) string {
+	t.Helper()
+	return "make release VULNDB=file://" + inRepository(t, "lab/e2e/testdata/vulndb/"+database) +
+		" CEPH_IMAGE=$CEPH_IMAGE VERSION=v$(sed -n 's/^version: //p' deploy/charts/rook-ceph/Chart.yaml)-test"
 }
 
 // buildRelease runs make release for this machine's architecture and returns dist.
@@ -103,8 +120,7 @@ func buildRelease(t *testing.T, dir, umask string) string {
 	checkout := newCheckout(t, dir, umask)
 
 	begun := time.Now()
-	out, err := checkout.command(t.Context(),
-		"make release CEPH_IMAGE=$CEPH_IMAGE VERSION=v$(sed -n 's/^version: //p' deploy/charts/rook-ceph/Chart.yaml)-test").CombinedOutput()
+	out, err := checkout.command(t.Context(), makeRelease(t, "harmless")).CombinedOutput()
 	if err != nil {
 		t.Fatalf("building the release: %v\n%s", err, out)
 	}
