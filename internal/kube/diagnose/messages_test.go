@@ -3,6 +3,7 @@ package diagnose
 import (
 	"cmp"
 	"flag"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -10,16 +11,16 @@ import (
 	"strings"
 	"testing"
 
+	gocmp "github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/test/lib/guide"
 )
 
-// The tests in this file run the examples in testdata through the tables of known failures. They also check that
-// docs/reference/failures.md shows the results, or rewrite it with -update.
+// The tests in this file run the examples in testdata through the tables of known failures, and compare the results with the golden files there.
 
-var update = flag.Bool("update", false, "write the generated sections of docs/reference/failures.md")
+var update = flag.Bool("update", false, "write the golden files, and the table of parameters in docs/reference/failures.md")
 
 // stage begins the kubelet's message about a volume that it cannot stage.
 const stage = `MountVolume.MountDevice failed for volume "pvc-1" : `
@@ -50,73 +51,51 @@ func examples(t *testing.T, name string) []string {
 	return slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return line == "" || strings.HasPrefix(line, "# ") })
 }
 
-// marked returns the part of a message between « and », which the reference shows, as Markdown code.
+// marked returns the part of a message between « and », which stands for the example in a golden file.
 func marked(message string) string {
 	if part := regexp.MustCompile(`«(.*)»`).FindStringSubmatch(message); part != nil {
-		return "`" + part[1] + "`"
+		return part[1]
 	}
 	return ""
 }
 
 // requireExamples fails for each row of a table whose cause no example has given.
-func requireExamples(t *testing.T, page string, table []failure) {
+func requireExamples(t *testing.T, explained string, table []failure) {
 	for _, row := range table {
-		if !strings.Contains(page, Volume{}.Expand(row.cause)) {
+		if !strings.Contains(explained, Volume{}.Expand(row.cause)) {
 			t.Errorf("no example in testdata has the cause %q", row.cause)
 		}
 	}
 }
 
-// explanation is a row of the reference. The examples that have the same cause and remedy share it.
-type explanation struct {
-	texts, sources []string
-	cause, remedy  string
+// explanation returns the entry of a golden file for an example. source is the drivers or the program that it comes from.
+func explanation(source, example, cause, remedy string) string {
+	return fmt.Sprintf("%s: %s\n  cause:  %s\n  remedy: %s\n", source, example, cause, cmp.Or(remedy, "none"))
 }
 
-type explanations []explanation
-
-// add records the text of an example, and the drivers or the program that it comes from.
-func (all *explanations) add(text, source, cause, remedy string) {
-	i := slices.IndexFunc(*all, func(e explanation) bool { return e.cause == cause && e.remedy == remedy })
-	if i < 0 {
-		i = len(*all)
-		*all = append(*all, explanation{cause: cause, remedy: remedy})
-	}
-
-	row := &(*all)[i]
-	if !slices.Contains(row.texts, text) {
-		row.texts = append(row.texts, text)
-	}
-	for name := range strings.SplitSeq(source, ", ") {
-		if !slices.Contains(row.sources, name) {
-			row.sources = append(row.sources, name)
+// requireGolden compares text with a file in testdata. With -update, it writes the file first.
+func requireGolden(t *testing.T, name, got string) {
+	path := "testdata/" + name
+	if *update {
+		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
+			t.Fatal(err)
 		}
 	}
-}
 
-// rows returns the rows of a Markdown table.
-func (all explanations) rows() string {
-	var rows strings.Builder
-	for _, e := range all {
-		sources := strings.Join(e.sources, ", ")
-		if slices.Contains(e.sources, "All") {
-			sources = "All"
-		}
-		rows.WriteString(guide.Row(strings.Join(e.texts, "<br>"), sources, e.cause, e.remedy))
+	want, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
 	}
-	return rows.String()
+	if diff := gocmp.Diff(string(want), got); diff != "" {
+		t.Errorf("%s has changed; if that is intended, run with -update (-want +got):\n%s", path, diff)
+	}
 }
 
 func TestVolumeMessages(t *testing.T) {
-	var page strings.Builder
-	var table explanations
-	seen := map[string]bool{}
+	var explained strings.Builder
 	for _, line := range examples(t, "messages.txt") {
-		if step, isHeading := strings.CutPrefix(line, "## "); isHeading {
-			page.WriteString(table.rows())
-			table = nil
-
-			page.WriteString("\n### Messages: " + strings.ToLower(step) + "\n\n| The message contains | Drivers | Cause | Remedy |\n|---|---|---|---|\n")
+		if strings.HasPrefix(line, "## ") {
+			explained.WriteString(line + "\n")
 			continue
 		}
 
@@ -135,18 +114,11 @@ func TestVolumeMessages(t *testing.T) {
 		if cause == "" || remedy == "" || regexp.MustCompile(`\{[a-z ]+\}`).MatchString(cause+remedy) {
 			t.Errorf("Explain(%q) = %q, %q, want a cause and a remedy without placeholders", message, cause, remedy)
 		}
-
-		// The page shows a text once for each cause, although its remedy can depend on the step that has failed.
-		shown := marked(abridged) + drivers + cause
-		if !seen[shown] {
-			seen[shown] = true
-			table.add(marked(abridged), drivers, cause, remedy)
-		}
+		explained.WriteString(explanation(drivers, marked(abridged), cause, remedy))
 	}
-	page.WriteString(table.rows())
 
-	requireExamples(t, page.String(), slices.Concat(kubernetesFailures, driverFailures))
-	guide.Failures.Generated(t, "messages", page.String(), *update)
+	requireExamples(t, explained.String(), slices.Concat(kubernetesFailures, driverFailures))
+	requireGolden(t, "messages.golden", explained.String())
 }
 
 func TestTimeoutOfAnotherDriverIsNotAboutCeph(t *testing.T) {
@@ -156,7 +128,7 @@ func TestTimeoutOfAnotherDriverIsNotAboutCeph(t *testing.T) {
 }
 
 func TestExits(t *testing.T) {
-	var table explanations
+	var explained strings.Builder
 	for _, line := range examples(t, "exits.txt") {
 		fields := strings.SplitN(line+" ", " | ", 3) // the space completes the last separator if the log is empty
 		program, code, log := fields[0], fields[1], strings.TrimSpace(fields[2])
@@ -178,17 +150,16 @@ func TestExits(t *testing.T) {
 		}
 
 		d := Inspect(p)
-		_, explained, _ := strings.Cut(d.Problem, ", because ")
-		cause, _, _ := strings.Cut(explained, ": ")
+		_, because, _ := strings.Cut(d.Problem, ", because ")
+		cause, _, _ := strings.Cut(because, ": ")
 		if cause == "" || strings.Contains(d.Remedy.String(), "{") || strings.Contains(d.Problem, "2027-") || strings.Contains(d.Problem, "0x") {
 			t.Errorf("%s: the diagnosis is %q, want a cause, without placeholders, times and addresses", line, d.AsProblem())
 		}
-		table.add(cmp.Or(marked(log), "Nothing, and the exit code is "+code), program, cause, d.Remedy.String())
+		explained.WriteString(explanation(program, cmp.Or(marked(log), "exit code "+code), cause, d.Remedy.String()))
 	}
 
-	page := "\n| The log contains | Example | Cause | Remedy |\n|---|---|---|---|\n" + table.rows()
-	requireExamples(t, page, exits)
-	guide.Failures.Generated(t, "exits", page, *update)
+	requireExamples(t, explained.String(), exits)
+	requireGolden(t, "exits.golden", explained.String())
 }
 
 func TestParameters(t *testing.T) {

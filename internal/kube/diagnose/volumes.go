@@ -63,7 +63,7 @@ func (v Volume) Explain(message string) (cause string, remedy advice.Remedy) {
 	return v.Expand(row.cause), v.Fill(row.remedy)
 }
 
-// failure is a known kind of error message, with its explanation. docs/reference/failures.md has an example of each.
+// failure is a known kind of error message, with its explanation. The files in testdata have an example of each.
 type failure struct {
 	pattern *regexp.Regexp
 	cause   string

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Failures lists the faults that the kubectl plugin explains. Tests generate most of it.
+// Failures says what the kubectl plugin can diagnose. A test generates its table of parameters.
 const Failures Page = "reference/failures.md"
 
 // Generated requires the text between the lines <!-- generated: NAME --> and <!-- end generated --> to be want. With
