@@ -42,16 +42,15 @@ properties:
 	}
 }
 
-// rulesOf gives a Markdown table row for each CEL rule: the field's path, and the escaped message or else the rule itself.
-func TestRulesOf(t *testing.T) {
-	got := rulesOf("", parse(t, `
+func TestImmutableFields(t *testing.T) {
+	got := immutableFields("", parse(t, `
 x-kubernetes-validations: [{rule: a}]
 properties:
-  b: {items: {x-kubernetes-validations: [{rule: r, message: "x | y <z"}]}}
-  a: {additionalProperties: {properties: {c: {x-kubernetes-validations: [{rule: r, message: m}]}}}}
+  b: {items: {x-kubernetes-validations: [{rule: self == oldSelf}]}}
+  a: {additionalProperties: {properties: {c: {x-kubernetes-validations: [{rule: self == oldSelf}]}}}}
+  grows: {x-kubernetes-validations: [{rule: self >= oldSelf}]}
 `))
-	want := []string{"| `the object` | `a` |\n", "| `a{}.c` | m |\n", "| `b[]` | x \\| y &lt;z |\n"}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("lines (-want +got):\n%s", diff)
+	if diff := cmp.Diff([]string{"a{}.c", "b[]"}, got); diff != "" {
+		t.Errorf("fields (-want +got):\n%s", diff)
 	}
 }

@@ -1,4 +1,4 @@
-// Command generate derives deepcopy methods, deploy/crds, and the API and validation references in
+// Command generate derives deepcopy methods, deploy/crds, and the references of the API and its immutable fields in
 // docs/reference from the types in api/, and the references of conditions, annotations and metrics from
 // internal/names. Run it from the repository root:
 //

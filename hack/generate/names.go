@@ -74,11 +74,10 @@ func namesFiles(root string) (map[string][]byte, error) {
 		}
 	}
 
-	const keyHeader = "Key | On | Set by | Meaning"
 	files := map[string][]byte{filepath.Join(dir, "zz_generated.go"): slices.Concat(conditionTable(conditions), keyTables(keys))}
 	for page, generated := range map[string]string{
-		"reference/conditions.md":  sections(conditions, "Condition | On | Problem if | Meaning", conditionRow),
-		"reference/annotations.md": sections(slices.Concat(set, read), keyHeader, keyRow),
+		"reference/conditions.md":  sections(conditions, conditionCells),
+		"reference/annotations.md": sections(slices.Concat(set, read), keyCells),
 		"reference/metrics.md":     metricsTable(),
 	} {
 		path := filepath.Join(root, "docs", page)
@@ -172,7 +171,11 @@ var problemIf = map[string]string{"healthy": "`False`", "problem": "`True`", "in
 
 func checkMarkers(conditions, keys []declaration) error {
 	var errs []error
-	for _, c := range conditions {
+	for i, c := range conditions {
+		// The comment on a block is a heading of the reference, and says whether all its conditions degrade a cluster.
+		if i > 0 && c.section == conditions[i-1].section && c.markers["cluster"] != conditions[i-1].markers["cluster"] {
+			errs = append(errs, fmt.Errorf("condition %s: +cluster must be the same in its whole block", c.value))
+		}
 		if problemIf[c.markers["polarity"]] == "" {
 			errs = append(errs, fmt.Errorf("condition %s: +polarity must be healthy, problem or info", c.value))
 		}
@@ -232,28 +235,45 @@ func keyTables(keys []declaration) []byte {
 	return formatted
 }
 
-// sections returns a heading and a table of four columns for each block of constants.
-func sections(all []declaration, header string, row func(declaration) string) string {
+// cell is a cell of a table, with the heading of its column.
+type cell struct{ heading, text string }
+
+// sections returns a heading and a table for each block of constants.
+func sections(all []declaration, cells func(declaration) []cell) string {
 	var b strings.Builder
 	for i, d := range all {
+		var headings, texts []string
+		for _, c := range cells(d) {
+			headings = append(headings, c.heading)
+			texts = append(texts, c.text)
+		}
+
 		if i == 0 || d.section != all[i-1].section {
-			fmt.Fprintf(&b, "\n## %s\n\n| %s |\n|---|---|---|---|\n", d.section, header)
+			fmt.Fprintf(&b, "\n## %s\n\n| %s |\n|%s\n", d.section, strings.Join(headings, " | "), strings.Repeat("---|", len(headings)))
 		}
-		meaning := strings.NewReplacer("|", `\|`, "*", `\*`, "<", "&lt;").Replace(d.description)
-		if page := d.markers["see"]; page != "" {
-			meaning += " [Details](../" + page + ")."
-		}
-		fmt.Fprintf(&b, "| %s | %s |\n", row(d), meaning)
+		fmt.Fprintf(&b, "| %s |\n", strings.Join(texts, " | "))
 	}
 	return b.String()
 }
 
-func conditionRow(d declaration) string {
-	return fmt.Sprintf("`%s` | %s | %s", d.value, d.markers["on"], problemIf[d.markers["polarity"]])
+func conditionCells(d declaration) []cell {
+	cells := []cell{{"Condition", "`" + d.value + "`"}}
+	if !strings.HasPrefix(d.section, "Conditions of a "+d.markers["on"]+" ") { // otherwise the heading names the kind
+		cells = append(cells, cell{"On", d.markers["on"]})
+	}
+	return append(cells, cell{"Problem if", problemIf[d.markers["polarity"]]}, meaning(d))
 }
 
-func keyRow(d declaration) string {
-	return fmt.Sprintf("`%s` | %s | %s", d.value, d.markers["on"], d.markers["setBy"])
+func keyCells(d declaration) []cell {
+	return []cell{{"Key", "`" + d.value + "`"}, {"On", d.markers["on"]}, meaning(d)}
+}
+
+func meaning(d declaration) cell {
+	text := strings.NewReplacer("|", `\|`, "*", `\*`, "<", "&lt;").Replace(d.description)
+	if page := d.markers["see"]; page != "" {
+		text += " [Details](../" + page + ")."
+	}
+	return cell{"Meaning", text}
 }
 
 func metricsTable() string {

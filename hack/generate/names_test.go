@@ -48,3 +48,14 @@ func TestIncompleteConditionIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestBlockOfConditionsDegradesAlike(t *testing.T) {
+	condition := func(name, role string) declaration {
+		return declaration{section: "Conditions", value: name, markers: map[string]string{"polarity": "problem", "cluster": role}}
+	}
+
+	err := checkMarkers([]declaration{condition("Degrades", "degrades"), condition("OnlyWarns", "")}, nil)
+	if err == nil || !strings.Contains(err.Error(), "OnlyWarns") {
+		t.Errorf("error %v, want one that names OnlyWarns", err)
+	}
+}

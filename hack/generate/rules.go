@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,16 +12,18 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-const rulesIntro = `# Validation rules
+const rulesIntro = `# Immutable fields
 
-This page is generated from the CRDs. It lists the rules that go beyond field
-types, bounds and enums, each with the message that the API server returns.
+The API server refuses a change of these fields. The CRDs have the validation rules of Rook and ceph-csi-operator, and no others.
+The operator [refuses some further edits](differences.md#what-the-operator-refuses).
 
-They are the rules of Rook and ceph-csi-operator, and no others. What the operator refuses
-beyond them is in [Differences from Rook](differences.md).
+<!-- This page is generated from the CRDs by "make generate". -->
+
+| Kind | Fields |
+|---|---|
 `
 
-// writeRules generates the reference page of all CEL rules in the CRDs.
+// writeRules generates the reference page of the fields that the CRDs make immutable.
 func writeRules(root string) error {
 	files, err := filepath.Glob(filepath.Join(root, "deploy", "crds", "*.yaml"))
 	if err != nil {
@@ -44,19 +47,19 @@ func writeRules(root string) error {
 		}
 		spec, _ := crd["spec"].(node)
 		versions, _ := spec["versions"].([]any)
-		var lines []string
+		var fields []string
 		for _, v := range versions {
 			version, _ := v.(node)
 			schema, err := at(version, "schema", "openAPIV3Schema")
 			if err != nil {
 				return err
 			}
-			lines = append(lines, rulesOf("", schema)...)
+			fields = append(fields, immutableFields("", schema)...)
 		}
-		if len(lines) == 0 {
+		if len(fields) == 0 {
 			continue
 		}
-		fmt.Fprintf(&page, "\n## %v\n\n| Field | Rule |\n| --- | --- |\n%s", names["kind"], strings.Join(lines, ""))
+		fmt.Fprintf(&page, "| %v | `%s` |\n", names["kind"], strings.Join(fields, "`, `"))
 	}
 	out := filepath.Join(root, "docs", "reference", "rules.md")
 	if err := os.WriteFile(out, page.Bytes(), 0o644); err != nil {
@@ -65,38 +68,27 @@ func writeRules(root string) error {
 	return nil
 }
 
-// rulesOf returns one table row per rule in a schema and its children, sorted by path.
-func rulesOf(path string, schema node) []string {
-	var lines []string
+// immutableFields returns the sorted paths of the fields in a schema that a CEL rule keeps from changing.
+func immutableFields(path string, schema node) []string {
+	var fields []string
 	rules, _ := schema["x-kubernetes-validations"].([]any)
 	for _, r := range rules {
-		rule, _ := r.(node)
-		text, ok := rule["message"].(string)
-		if !ok {
-			text = fmt.Sprintf("`%v`", rule["rule"])
+		if rule, _ := r.(node); rule["rule"] == "self == oldSelf" {
+			fields = append(fields, path)
 		}
-		field := path
-		if field == "" {
-			field = "the object"
-		}
-		lines = append(lines, fmt.Sprintf("| `%s` | %s |\n", field, strings.NewReplacer("|", "\\|", "<", "&lt;").Replace(text)))
 	}
+
 	properties, _ := schema["properties"].(node)
-	names := make([]string, 0, len(properties))
-	for name := range properties {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(properties)) {
 		if child, ok := properties[name].(node); ok {
-			lines = append(lines, rulesOf(strings.TrimPrefix(path+"."+name, "."), child)...)
+			fields = append(fields, immutableFields(strings.TrimPrefix(path+"."+name, "."), child)...)
 		}
 	}
 	if items, ok := schema["items"].(node); ok {
-		lines = append(lines, rulesOf(path+"[]", items)...)
+		fields = append(fields, immutableFields(path+"[]", items)...)
 	}
 	if values, ok := schema["additionalProperties"].(node); ok {
-		lines = append(lines, rulesOf(path+"{}", values)...)
+		fields = append(fields, immutableFields(path+"{}", values)...)
 	}
-	return lines
+	return fields
 }

@@ -88,11 +88,6 @@ const (
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=guides/undelete.md
 	ConditionVolumeRetentionFailing = "VolumeRetentionFailing"
 
-	// ConditionVolumeRetentionLimited names the namespaces that have reached their limit of deleted volumes, so that
-	// their new volumes are not protected.
-	// +on=CephCluster +polarity=problem +see=guides/undelete.md
-	ConditionVolumeRetentionLimited = "VolumeRetentionLimited"
-
 	// ConditionMonEndpointsDeleted is present while the ConfigMap with the mon endpoints has been deleted and only a
 	// finalizer keeps it.
 	// +on=CephCluster +polarity=problem +cluster=degrades
@@ -103,11 +98,6 @@ const (
 	// +on=CephCluster +polarity=problem +cluster=degrades
 	ConditionIdentityDeleted = "IdentityDeleted"
 
-	// ConditionMonMoveHeld is present while a mon should move to satisfy the spec but stays where it is. Either a move
-	// has failed, the mon was adopted in that place, or rollouts are paused.
-	// +on=CephCluster +polarity=problem +see=operations/mons.md#move-a-mon
-	ConditionMonMoveHeld = "MonMoveHeld"
-
 	// ConditionMonVolumeRefused is present while the mons' volumeClaimTemplate names a StorageClass that this same
 	// cluster backs.
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=reference/mons.md#volumes
@@ -116,11 +106,6 @@ const (
 	// ConditionMonPVCDeleted is present while the PVC of a mon has been deleted and only a finalizer keeps it.
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=operations/mons.md#a-mons-pvc-was-deleted
 	ConditionMonPVCDeleted = "MonPVCDeleted"
-
-	// ConditionMonVolumesApplied is False while the PVC of a mon differs from its volumeClaimTemplate, as when it cannot grow.
-	// It also names the PVCs of mons that no longer exist.
-	// +on=CephCluster +polarity=healthy +see=reference/mons.md#volumes
-	ConditionMonVolumesApplied = "MonVolumesApplied"
 
 	// ConditionMonMessengerV1 is present while older mons still accept msgr1.
 	// +on=CephCluster +polarity=problem +cluster=degrades
@@ -186,6 +171,21 @@ const (
 	// deleted PVC. It also names the PVCs that a replaced OSD has left.
 	// +on=CephCluster +polarity=healthy +see=guides/osds-on-pvcs.md#troubleshooting
 	ConditionDeviceSetsApplied = "DeviceSetsApplied"
+
+	// ConditionVolumeRetentionLimited names the namespaces that have reached their limit of deleted volumes, so that
+	// their new volumes are not protected.
+	// +on=CephCluster +polarity=problem +see=guides/undelete.md
+	ConditionVolumeRetentionLimited = "VolumeRetentionLimited"
+
+	// ConditionMonMoveHeld is present while a mon should move to satisfy the spec but stays where it is. Either a move
+	// has failed, the mon was adopted in that place, or rollouts are paused.
+	// +on=CephCluster +polarity=problem +see=operations/mons.md#move-a-mon
+	ConditionMonMoveHeld = "MonMoveHeld"
+
+	// ConditionMonVolumesApplied is False while the PVC of a mon differs from its volumeClaimTemplate, as when it cannot grow.
+	// It also names the PVCs of mons that no longer exist.
+	// +on=CephCluster +polarity=healthy +see=reference/mons.md#volumes
+	ConditionMonVolumesApplied = "MonVolumesApplied"
 
 	// ConditionOSDSettingsPending lists the settings in spec.storage that are not applied to existing OSDs, and how to
 	// apply each.
