@@ -20,7 +20,7 @@ sections:
       tests: TestOtherMons
     - name: "[Moving mons](operations/mons.md#move-a-mon), and rebuilding a corrupt store"
       tests: TestMonsHeal
-      limits: Moves for placement, zones and volumes only in simulation. A failed move only in simulation.
+      limits: Failed moves, and moves for placement, zones and volumes, only in simulation
     - name: "[Two mons on one node](reference/mons.md#two-mons-on-one-node) while the quorum needs them"
       tests: TestMonsShareANode
       limits: The test copies the mons' volumes between nodes, in place of network storage
@@ -31,7 +31,7 @@ sections:
       tests: test/crash/TestMonsInZones test/crash/TestExternalMonIDs internal/controller/cephcluster/config/TestOptionsSettle
     - name: "[Ceph 18.2](reference/ceph-versions.md), also as an external provider"
       tests: TestContractOnReef TestExternalClusterOnReef
-      limits: Ceph 19.2 is accepted, but has never run. Never with multisite, mirroring between two clusters, the dashboard, or LVM or encrypted OSDs.
+      limits: Never with multisite, mirroring between two clusters, the dashboard, or LVM or encrypted OSDs.
     - name: Ceph 19.2, and [releases with known defects](reference/ceph-versions.md#releases-with-known-defects)
       tests: test/operator/TestPluginOnSquid internal/controller/filesystem/TestMirroringOnSquid test/crash/TestSimulate
       limits: A fake of 19.2.3, written from Ceph's changelogs. Only the refused S3 uploads were reproduced.
@@ -105,10 +105,10 @@ sections:
       limits: RBD with the stand-in, in workloads modeled on Rook 1.17; the rest only in simulation
     - name: "[Upgrades of Castellan](operations/upgrading.md#upgrade-the-operator) and the way back, the small node image"
       tests: TestSelfUpgrade TestSelfUpgradeFromTemplates TestSelfUpgradeWithFlux TestRelease
-      limits: A release that changes a pod template restarts those daemons. No release has raised the version of the stored state yet.
+      limits: No release has raised the version of the stored state yet
     - name: "[Rolling updates](operations/upgrading.md) and their revert"
       tests: TestMajorUpgrade
-      limits: Whole racks and large clusters only in simulation. Daemons that were failing already only in simulation.
+      limits: Whole racks, large clusters and daemons that were failing already only in simulation
     - name: Reverting a broken image without quorum, switching three mons to the host network and back
       tests: TestBrokenImage TestNetworkChanges
       since: 2026-12-30T00:00:00Z
@@ -117,7 +117,7 @@ sections:
       limits: Three OSDs; no mirroring, multisite or encryption. Never with a stretch cluster, or with a mon failover, a drain or a new OSD meanwhile.
     - name: "[Node drains](operations/drains.md) and the [disruption budget](reference/disruption-budget.md)"
       tests: TestDisruptionBudget
-      limits: The turns of several cordoned nodes were tested only against the fake Ceph.
+      limits: The turns of several cordoned nodes only in simulation
     - name: "[Stopping a cluster, node maintenance](operations/stop-and-start.md)"
       tests: TestStopAndStart
       limits: Never with a stretch cluster, NFS, NVMe-oF or mirroring
@@ -138,7 +138,7 @@ sections:
       limits: Encryption and metadata devices only in simulation
     - name: "[Checks of the new disk](reference/osd-replacement.md#checks-of-the-new-disk) before the destroy, and [a rebuild on the same disk](operations/osd-replacement.md#rebuild-a-damaged-osd-on-its-own-disk)"
       tests: TestRealDisks test/replace/TestNewDiskIsCheckedBeforeTheDestroy test/replace/TestSizeOfEveryNewDisk test/replace/TestRebuildOnTheSameDisk test/crash/TestRealDisksAreReplaced
-      limits: Unreadable disks, disks without a serial number, and the sizes of PVCs and metadata devices only in simulation. The correction of a smaller disk's weight, and a drain that runs out of room, only in simulation.
+      limits: Unreadable disks, disks without a serial number, the sizes of PVCs and metadata devices, corrected weights, and a drain that runs out of room only in simulation
     - name: "[Replacing a node](operations/node-replacement.md) of three: a reinstalled machine, or a successor"
       tests: TestReplaceNode test/operator/TestSuccessorOfALostNode test/operator/TestReinstalledNode
       limits: The host network, a working old node, and volumes on the old node only in simulation
@@ -189,13 +189,13 @@ sections:
       limits: Hybrid pools only in simulation
     - name: "[CSI drivers](guides/csi-drivers.md), and RBD and CephFS volumes: expand, snapshot, restore, clone"
       tests: TestBlockVolumes TestSharedVolumes TestKernelMount TestDriverLeftovers TestCephCSI
-      limits: Only one test has the [real driver](development/counterparts.md#builds-from-source), and the others a [stand-in](development/lab-csi.md). The real one never with volume groups, rbd-nbd, IPv6 or enforced NetworkPolicies.
+      limits: The real driver never with volume groups, rbd-nbd, IPv6 or enforced NetworkPolicies.
     - name: Shared raw block, `ReadOnlyMany` and encrypted volumes, trim, and an update of the driver under writes
       tests: TestCephCSI
       limits: Kernel clients only. The passphrase is in a Secret, never in a KMS.
     - name: The [recipes for everyday tasks](how-do-i.md), on a cluster from the charts
       tests: TestRecipes
-      limits: On the host network, without the PG autoscaler, and without an ingress controller. The recipes that end with `volume swap` have changed since this result. A recipe says which of its steps have not run. Never with a load balancer, a Gateway or disks of several classes. No lifecycle rule has deleted an object. No test covers the schedules of csi-addons, the way out of a full cluster, or the repair of a volume's filesystem.
+      limits: On the host network, without the PG autoscaler, and without an ingress controller. The recipes that end with `volume swap` have changed since this result. A recipe says which of its steps have not run. Never with a load balancer, a Gateway or disks of several classes. No lifecycle rule has deleted an object. No test covers the schedules of csi-addons, or the repair of a volume's filesystem.
     - name: "[Undeleting a PVC](guides/undelete.md), [space and load by PVC](guides/volume-usage.md)"
       tests: TestUndelete TestVolumeUsage TestManyVolumes TestCephCSI
       limits: Space and load only with the stand-in. No load for CephFS volumes.
@@ -257,7 +257,7 @@ sections:
       tests: TestCertificateAndPlacement
     - name: "[Multisite](guides/object-multisite.md) with two zones, and [notifications](guides/bucket-notifications.md) over HTTP"
       tests: TestMultisite
-      limits: One Kubernetes cluster. Several zone groups only in simulation. The [wait of a deleted user in a secondary zone](reference/deletion.md#secondary-zones) has run only on the fake Ceph and the fake gateway. Never between different releases of Ceph.
+      limits: One Kubernetes cluster. Several zone groups, and the [wait of a deleted user in a secondary zone](reference/deletion.md#secondary-zones), only in simulation. Never between different releases of Ceph.
     - name: "[Zone failover](guides/object-multisite.md#fail-over) and rotation of a realm's keys, over HTTPS"
       tests: TestMultisiteFailover
       limits: Two zones in one Kubernetes cluster. The [restart for a stalled sync](guides/object-multisite.md#users-and-buckets-do-not-arrive) ran only for a new zone.
@@ -306,7 +306,7 @@ sections:
       limits: "`kubectl rook-ceph` only up to the command and flags that each documented line selects. Rook's runbooks have not been followed on real Ceph."
     - name: "The [advice of `why`](operations/troubleshooting.md) ends common faults"
       tests: TestAdviceWorks TestVolumeAdviceWorks
-      limits: With the stand-in for ceph-csi. No clock skew, failing hardware or slow network. Most [known messages](reference/failures.md) were tested only as text
+      limits: Only with the stand-in for ceph-csi. No clock skew, failing hardware or slow network. Most known error messages were tested only as text.
     - name: A simulated user follows the commands that `status` prints
       tests: test/remedies/TestEveryRemedyWorks
       limits: Of a reason's several remedies, usually one is followed. Not followed are those that need a person's judgement or only read, and those for mirrored RBD images.
@@ -319,7 +319,7 @@ sections:
       limits: The end of `destroy-cluster` is untested. The commands for volumes only with the stand-in for ceph-csi.
     - name: "[Backups, also scheduled, and `restore`](operations/backup.md) on a new Kubernetes cluster"
       tests: TestRestoreOnNewKubernetes
-      limits: Never with snapshots, mons on PVCs or the host network, a stretch cluster or a KMS. The cancellation of a restore, and its edits of pools, only against the fake Ceph.
+      limits: Never with snapshots, mons on PVCs or the host network, a stretch cluster or a KMS. The cancellation of a restore, and its edits of pools, only in simulation.
     - name: "[`restore` without a backup](operations/restore-without-backup.md), and no new cluster over an old one"
       tests: TestRestoreWithoutBackup
       limits: Not for OSDs or mons on PVCs. Never with NFS, encrypted or raw block volumes, multisite or a stretch cluster

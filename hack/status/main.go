@@ -59,13 +59,13 @@ func run(files []string) error {
 
 	var page strings.Builder
 	for _, s := range features.Sections {
-		fmt.Fprintf(&page, "## %s\n\n| Feature | State | Tested | Limits |\n|---|---|---|---|\n", s.Title)
+		fmt.Fprintf(&page, "## %s\n\n| Feature | State | Limits |\n|---|---|---|\n", s.Title)
 		for _, f := range s.Rows {
 			v, err := f.judge(recorded, features.Candidate)
 			if err != nil {
 				return fmt.Errorf("features.yaml: %s: %w", f.Name, err)
 			}
-			fmt.Fprintf(&page, "| %s | %s | %s | %s |\n", f.Name, v.state, v.tested, f.Limits)
+			fmt.Fprintf(&page, "| %s | %s | %s |\n", f.Name, v, f.Limits)
 		}
 		page.WriteString("\n")
 	}
@@ -76,8 +76,15 @@ func run(files []string) error {
 // verdict is what the recorded results say about a feature.
 type verdict struct {
 	state string
-	// tested tells users where the feature has passed in the lab, and when.
-	tested string
+	// tested tells users when the feature has passed, and where if that is not the lab with real Ceph.
+	tested []string
+}
+
+func (v verdict) String() string {
+	if len(v.tested) == 0 {
+		return v.state
+	}
+	return v.state + " (" + strings.Join(v.tested, ", ") + ")"
 }
 
 // judge returns the verdict on a feature.
@@ -100,7 +107,7 @@ func (f feature) judge(recorded map[string]result, candidate time.Time) (verdict
 		}
 
 		labTests++
-		if where := labOf(dir); !slices.Contains(labs, where) {
+		if where := otherLabOf(dir); where != "" && !slices.Contains(labs, where) {
 			labs = append(labs, where)
 		}
 		switch r := recorded[strings.TrimPrefix(dir, "lab/")+function]; {
@@ -117,9 +124,9 @@ func (f feature) judge(recorded map[string]result, candidate time.Time) (verdict
 	if labTests > 0 && len(passes) == labTests {
 		// A claim is only as recent as the oldest result that it rests on.
 		oldest = slices.MinFunc(passes, func(a, b result) int { return a.date.Compare(b.date) }).date
-		v.tested = strings.Join(labs, ", ") + ", " + oldest.Format("2 January 2006")
+		v.tested = append(labs, oldest.Format("2 January 2006"))
 		if slices.ContainsFunc(passes, func(r result) bool { return strings.Contains(r.note, "skipped") }) {
-			v.tested += " (parts skipped)"
+			v.tested = append(v.tested, "parts skipped")
 		}
 	}
 
@@ -147,15 +154,15 @@ func (f feature) judge(recorded map[string]result, candidate time.Time) (verdict
 	return v, nil
 }
 
-// labOf names what the lab tests of a directory run against.
-func labOf(dir string) string {
+// otherLabOf names what the lab tests of a directory run against. The usual lab, with real Ceph, needs no name.
+func otherLabOf(dir string) string {
 	switch {
 	case dir == "lab/e2e/":
-		return "Real Ceph"
+		return ""
 	case strings.HasPrefix(dir, "lab/guest/"):
-		return "Storage guest"
+		return "storage guest"
 	}
-	return "Lab without Ceph"
+	return "lab without Ceph"
 }
 
 // isSimulation reports whether the tests of a directory run against simulated nodes or the fake Ceph.
