@@ -340,7 +340,7 @@ SIZES ?= 300 1000 3000 10000
 bench-sizes: ## run bench for each of SIZES with ten OSDs per node, plot the results and print the sizing table
 	mkdir -p bin && rm -f bin/bench.tsv
 	for n in $(SIZES); do $(MAKE) -s bench OSDS=$$n PER_NODE=10 STEPS=noop,restart,down,batch RESULTS=bin/bench.tsv || break; done
-	go run ./hack/benchplot bin/bench.tsv docs/reference/benchmarks.svg
+	go run ./hack/benchplot bin/bench.tsv docs/development/benchmarks.svg
 
 USERS ?= 200
 CLAIMS ?= 100

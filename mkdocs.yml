@@ -172,7 +172,7 @@ nav:
           - ceph.rook.io: reference/ceph.md
           - csi.ceph.io: reference/csi.md
           - objectbucket.io: reference/objectbucket.md
-          - Validation rules: reference/rules.md
+          - reference/rules.md
           - reference/invalid-objects.md
           - reference/conditions.md
           - reference/annotations.md
@@ -191,5 +191,6 @@ nav:
       - development/counterparts.md
       - development/lab-differences.md
       - development/e2e.md
+      - development/benchmarks.md
       - development/new-releases.md
       - development/release.md

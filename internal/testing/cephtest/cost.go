@@ -9,7 +9,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// What commands cost a real mon, from hack/calibrate-mon. docs/reference/benchmarks.md has the measurements.
+// What commands cost a real mon, from hack/calibrate-mon. docs/development/benchmarks.md has the measurements.
 const (
 	costPerCommand = 300 * time.Microsecond
 	// A pool's read balance runs CRUSH for every PG, which draws a straw for each item of the buckets on its way.
