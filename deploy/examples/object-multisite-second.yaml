@@ -6,11 +6,9 @@ metadata:
   name: realm-a
   namespace: rook-ceph-secondary
 spec:
-  # docs:start pull
   pull:
     # A gateway of the master zone.
     endpoint: https://rgw-west.example.net:443
-  # docs:end pull
 ---
 apiVersion: ceph.rook.io/v1
 kind: CephObjectZoneGroup
