@@ -101,6 +101,23 @@ func TestReportThatCephRefutesIsDropped(t *testing.T) {
 	}
 }
 
+func TestWhoWaitsForTheBudgetIsAnEffect(t *testing.T) {
+	w := newWorld(t)
+	w.sim.Break("osd.1", true)
+	w.react()
+	closed := cephv1.Problem{Type: names.ComponentDisruption, Reason: budget.ReasonOSD, Severity: cephv1.Waiting}
+
+	closed.Message = "no OSD may be evicted: osd.1 is down"
+	w.report(closed)
+	if answer := w.answerAbout("cluster"); strings.Contains(answer, "may be evicted") {
+		t.Errorf("want nothing about a budget that nobody waits for:\n%s", answer)
+	}
+
+	closed.Message = "waiting: the drain of node n3; " + closed.Message
+	w.report(closed)
+	w.contains(w.answerAbout("cluster"), "waiting: the drain of node n3; no OSD may be evicted")
+}
+
 // The pod of osd.2 keeps failing while its replacement waits for a new volume.
 func TestRequestedReplacementIsNotAdvisedAgain(t *testing.T) {
 	w := newWorld(t)

@@ -183,8 +183,15 @@ func (q *inquiry) reportFinding(cl *cephv1.CephCluster, r cephv1.Problem) *Findi
 // effectOfReport says how a report appears among the effects of its cause.
 func effectOfReport(r cephv1.Problem) effect {
 	switch {
-	case isSummary(r), ofType(names.ConditionOSDsUp, names.ConditionOSDReplacement, names.ConditionOSDRemoval, names.ComponentDisruption)(r):
+	case isSummary(r), ofType(names.ConditionOSDsUp, names.ConditionOSDReplacement, names.ConditionOSDRemoval)(r):
 		return effect{hidden: true} // they retell their cause, or name OSDs that are listed themselves
+	case r.Type == names.ComponentDisruption:
+		// The message begins with who holds the budget or waits for it, if anyone does. What follows the refusal would retell the cause.
+		const refusal = "no OSD may be evicted"
+		users, _, isRefused := strings.Cut(r.Message, refusal)
+		if isRefused {
+			return effect{hidden: users == "", message: users + refusal}
+		}
 	case r.Reason == rollout.ReasonOrder:
 		return effect{message: "not upgraded yet"}
 	case r.Reason == rollout.ReasonNotRecovered:
