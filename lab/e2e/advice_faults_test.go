@@ -52,8 +52,12 @@ func (a *adviceLab) usedDisks() commonFault {
 		subject: "cephblockpool/replicapool", named: "disk /dev/loop.* of node node2.*is not used: it holds a", advice: "wipefs",
 		repair: func(t *testing.T, _ string) {
 			answer := a.why(t, "cluster", "(?s)Cause: disk .* of node node2.*Cause: disk .* of node node3")
-			for _, step := range regexp.MustCompile(`(wipefs .*?) on node (\w+)`).FindAllStringSubmatch(answer, -1) {
-				a.lab.MustExec(t, step[2], "sh", "-c", step[1])
+			steps := regexp.MustCompile(`wipe it on node (\w+): (wipefs --all \S+)`).FindAllStringSubmatch(answer, -1)
+			if len(steps) != 2 {
+				t.Fatalf("the answer has %d commands that wipe a disk, want one for each used disk:\n%s", len(steps), answer)
+			}
+			for _, step := range steps {
+				a.lab.MustExec(t, step[1], "sh", "-c", step[2])
 			}
 		},
 		ended: func(t *testing.T) {
@@ -276,7 +280,7 @@ func (a *adviceLab) daemonFaults() []commonFault {
 	}, {
 		name:    "the filesystem was taken down",
 		cause:   a.cephCommands("fs fail myfs"),
-		subject: "cephfilesystem/myfs", named: "MDS_ALL_DOWN.*myfs", advice: "joinable true",
+		subject: "cephfilesystem/myfs", named: "CephFilesystem rook-ceph/myfs: .*was taken offline", advice: "joinable true",
 	}, {
 		name:    "an OSD has too little memory",
 		cause:   func(t *testing.T) { a.patch(t, `{"spec":{"resources":{"osd":{"limits":{"memory":"1Gi"}}}}}`) },

@@ -313,9 +313,10 @@ func (r realDriver) encrypt(t *testing.T) {
 	}
 }
 
-// trim checks that deleted files keep their space in Ceph until fstrim runs.
+// trim checks that without the mount option discard, deleted files keep their space in Ceph until fstrim runs.
 func (r realDriver) trim(t *testing.T) {
-	pvc := r.createPVC(t, "pvc-rbd.yaml")
+	r.addClass(t, "no-discard", "mountOptions: [discard]", "")
+	pvc := r.createPVC(t, "pvc-rbd.yaml", "rook-ceph-block", "no-discard")
 	pod := idlePod(pvc, kernelnode.Name)
 	pod.Spec.Containers[0].SecurityContext = &corev1.SecurityContext{Privileged: new(true)}
 	noError(t, r.ceph.CreatePod(stepContext(t), pod))

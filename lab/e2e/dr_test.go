@@ -467,7 +467,7 @@ func (d *drill) failBack(t *testing.T) {
 	d.step("Both copies are primary: the operator reports the split-brain and leaves the decision to you")
 	d.awaitReason(t, d.primary, "MirroringHealthy", "SplitBrain")
 	d.sites.awaitUnprotected(t, "east", "cephblockpool/"+drPool, "SplitBrain", uuidOf(d.image))
-	d.sites.await(t, "kubectl castellan --context east why cephblockpool/"+drPool, "Do: a resync here erases this site's copy")
+	d.sites.await(t, "kubectl castellan --context east why cephblockpool/"+drPool, "Do: first export the copy .*a resync here erases this site's copy")
 	metrics, err := d.metrics(t.Context())
 	if noError(t, err); sum(metrics, "castellan_rbd_mirror_split_brain") == 0 {
 		t.Error("the metrics do not show the split-brain")

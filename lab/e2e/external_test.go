@@ -308,7 +308,7 @@ func (c consumer) testAdminKey(t *testing.T) {
 	key := c.toolboxScript(t, "ceph auth print-key client.admin")
 	c.setSecret(t, "client.healthchecker-east.2", key)
 	c.shows(t, "cephcluster", "reject the key")
-	c.pluginShows(t, []string{"-n", consumerNamespace, "why", "cluster"}, "reject the key", "castellan external export")
+	c.pluginShows(t, []string{"-n", consumerNamespace, "why", "cluster"}, "reject the key", "export the connection details", "external-cluster.md#export")
 	c.setSecret(t, "client.admin", key)
 	c.shows(t, "cephrbdmirror", `"phase":"Ready"`)
 }

@@ -177,6 +177,10 @@ received() { rabbit /queues/team-a/reports/get -d '{"count": 100, "ackmode": "ac
 	g.sh(t, `for i in 1 2 3; do s3 /$BUCKET_NAME/during$i -T tls.crt; done`)
 	g.serve(t, "rabbitmq", broker, "rabbit /overview")
 	g.until(t, "no event is missing", `test "$(received)" = "before during1 during2 during3"`)
+
+	// A bucket with objects outlives its claim, and would block the deletion of the store.
+	g.lab.MustKubectl(t, "-n", "team-a", "delete", "obc/reports", "--timeout=2m")
+	g.purgeKeptBuckets(t)
 }
 
 // testKafkaLogin stops short of a broker, because Debian builds the gateway without librdkafka.

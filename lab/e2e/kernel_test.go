@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -379,16 +380,39 @@ func (k *kernelCluster) withoutRoom(t *testing.T) {
 	k.expectData(t)
 }
 
-// untilWaitsFor waits until the status of an OSD's replacement has a text, and returns that status.
-func (k *kernelCluster) untilWaitsFor(t *testing.T, id int, text string) (waitsFor string) {
+// untilWaitsFor waits until the status of an OSD's replacement has a text.
+func (k *kernelCluster) untilWaitsFor(t *testing.T, id int, text string) {
 	t.Helper()
+	var waitsFor string
 	k.until(t, fmt.Sprintf("the replacement of osd.%d says %q", id, text), func(ctx context.Context) error {
 		phase, now, err := k.replacement(ctx, id)
 		waitsFor = now
 		return errors.Join(err, unless(strings.Contains(now, text), "it is %s: %s", phase, now))
 	})
 	t.Logf("osd.%d: %s", id, waitsFor)
-	return waitsFor
+}
+
+// untilAdvised returns the command in the remedy of an OSD's replacement that begins with prefix, once there is one.
+func (k *kernelCluster) untilAdvised(t *testing.T, id int, prefix string) (command string) {
+	t.Helper()
+	k.until(t, fmt.Sprintf("the replacement of osd.%d advises %q", id, prefix), func(ctx context.Context) error {
+		var remedy []struct{ Command string }
+		steps := k.clusterField(t, fmt.Sprintf(".status.storage.replacements[?(@.id==%d)].remedy", id))
+		if err := json.Unmarshal([]byte(cmp.Or(steps, "[]")), &remedy); err != nil {
+			return err
+		}
+
+		for _, step := range remedy {
+			if strings.HasPrefix(step.Command, prefix) {
+				command = step.Command
+				return nil
+			}
+		}
+		phase, waitsFor, err := k.replacement(ctx, id)
+		return errors.Join(err, fmt.Errorf("it is %s: %s; the remedy is %s", phase, waitsFor, steps))
+	})
+	t.Logf("osd.%d: %s", id, command)
+	return command
 }
 
 // replaceInPlace replaces an encrypted OSD that cannot be drained. Its new disk has been used before, and is wiped as advised.
@@ -411,13 +435,13 @@ func (k *kernelCluster) replaceInPlace(t *testing.T) {
 	_, err = k.g.PlugDisk(t.Context(), used.Serial, encryptedA)
 	noError(t, err)
 
-	advice := k.untilWaitsFor(t, old.ID, "`wipefs ")
+	wipe := k.untilAdvised(t, old.ID, "wipefs ")
 	if out, err := k.ceph.Tool(t.Context(), nil, "ceph", "osd", "info", fmt.Sprint(old.ID)); !strings.Contains(string(out), old.UUID) {
 		t.Fatalf("osd.%d is %s (%v), want it intact while its new disk is refused", old.ID, out, err)
 	}
 
 	begun := time.Now()
-	k.onNode(t, strings.Fields(strings.Split(advice, "`")[1])...)
+	k.onNode(t, strings.Fields(wipe)...)
 	k.untilRestarted(t, nil, old.ID)
 	measured(t, "kernel-in-place/from-wipe-to-up", time.Since(begun))
 	k.expectReplaced(t, map[int]osdRecord{encryptedA: old})

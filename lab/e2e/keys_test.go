@@ -95,7 +95,7 @@ func (s *soak) rotateTwiceUnderLoad(t *testing.T) []snapshot {
 func (s *soak) recoverKeys(t *testing.T) {
 	plugin := diagnosis{s.cluster}
 	s.waitForField(t, ceph.Namespace, "cephcluster/rook-ceph", `.status.conditions[?(@.type=="Ready")].reason`, "AdminKeyRejected")
-	plugin.why(t, "cluster", "Do: +run: kubectl castellan -n rook-ceph mons recover-keys")
+	plugin.why(t, "cluster", "Do: .*recover the keys: kubectl castellan -n rook-ceph mons recover-keys")
 	begun := time.Now()
 	fmt.Print(plugin.expect(t, "", "mons recover-keys", 0, "has Ceph's keys again"))
 	measured(t, "recover-keys/command", time.Since(begun))

@@ -47,7 +47,8 @@ type realDisks struct{ *replacements }
 func TestRealDisks(t *testing.T) {
 	r := realDisks{&replacements{cluster: startWith(t, "e2edisks", testlab.Options{Nodes: 3, Disks: 1, DiskSize: strconv.Itoa(realDiskSize)})}}
 	limit := fmt.Sprintf(`{"requests":{"ephemeral-storage":"1Mi"},"limits":{"ephemeral-storage":"%dMi"}}`, evictionLimit)
-	r.ceph.Patch = `{"spec":{"resources":{"mon":` + limit + `,"osd":` + limit + `}}}`
+	// The kubelet never evicts a pod of a critical priority class, which is the default.
+	r.ceph.Patch = `{"spec":{"priorityClassNames":{"all":""},"resources":{"mon":` + limit + `,"osd":` + limit + `}}}`
 	r.up(t)
 	r.fill(t)
 	r.blockStorage(t)

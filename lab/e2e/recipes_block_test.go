@@ -331,7 +331,10 @@ func findImage(r *reader) {
 }
 
 func trimVolume(r *reader) {
-	r.startBlockApp("ceph-block")
+	// The chart's class has the mount option discard, which leaves nothing to trim.
+	r.cleanUp("kubectl delete storageclass shop")
+	r.run(`kubectl get storageclass ceph-block -o json | jq '.metadata = {name: "shop"} | del(.mountOptions)' | kubectl create -f -`)
+	r.startBlockApp("shop")
 	r.run(inApp + "sh -c 'dd if=/dev/zero of=/data/large bs=1M count=100 conv=fsync && rm /data/large && sync -f /data'")
 	r.run("pv=$(" + volumeOfData + ")")
 	r.expect(r.block("rbd du"), `1 GiB 1\d\d MiB`)

@@ -70,7 +70,7 @@ func addSSDPool(r *reader) {
 	// Ceph gives NVMe disks the class ssd too. The entry also lacks the parameters that the page says to copy.
 	incomplete := r.block("deviceClass", "ssd", "nvme", "{name: fast,", "{enabled: true, name: fast,", "spec: {", "spec: {replicated: {size: 3}, ")
 	r.setValues(clusterValuesFile, incomplete)
-	r.why("cephblockpool/fast", "device class nvme does not exist.*osd ls")
+	r.why("cephblockpool/fast", "device class nvme does not exist.*name a class that exists: ssd")
 
 	complete := r.copyOfChartPool(r.block("deviceClass"))
 	if out := r.setValues(clusterValuesFile, complete); !matches(out, "provisioner-secret-name.*kubectl delete storageclass fast") {

@@ -288,7 +288,7 @@ func serveHTTPS(r *reader) {
 	r.expect(app.script(downloadPicture), "^cat$")
 
 	// Ceph 20.2.4 can crash a gateway that is told of a new address while it stops; see docs/reference/object-stores.md.
-	r.await("kubectl -n rook-ceph get pods -l rgw=ceph-objectstore -o name | wc -l", "^1$")
+	r.await("kubectl -n rook-ceph get pods -l rgw=ceph-objectstore -o name | wc -l", "^2$")
 	r.undoValues(clusterValuesFile)
 	r.await(portOfClaim, "^80$")
 	r.why("cephobjectstore/ceph-objectstore", "No problem found")

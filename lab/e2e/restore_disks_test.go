@@ -351,7 +351,14 @@ const unfinishedRestore = "error: the restore is unfinished"
 // checkHeld fails if any PVC has been provisioned, or the drivers could do that.
 func (l *withoutBackup) checkHeld(t *testing.T) {
 	t.Helper()
-	l.why(t, "cluster", `(?s)until the restore has given.*rook-ceph restore`)
+	l.why(t, "cluster", "until the restore has given")
+
+	// A restore counts as work in progress, so for its first 15 minutes only the status has the command that continues it.
+	const commands = `jsonpath={.status.problems[?(@.reason=="RestoringVolumes")].remedy[*].command}`
+	if got := l.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "cephcluster/rook-ceph", "-o", commands); !strings.Contains(got, "rook-ceph restore") {
+		t.Errorf("the remedy has the commands %q, want the one that continues the restore", got)
+	}
+
 	created := l.lab.MustKubectl(t, "get", "pv", "-l", "!castellan.ceph.io/restored", "-o", "name")
 	if secrets := l.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "secrets", "-o", "name"); strings.Contains(secrets, "rook-csi") || created != "" {
 		t.Errorf("want no key for the drivers and no new volume, got\n%s%s", secrets, created)

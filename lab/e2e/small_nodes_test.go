@@ -115,11 +115,11 @@ func testSingleNodeMistakes(t *testing.T, c *cluster, sh terminal) {
 	const secondDisk = "--set cephClusterSpec.storage.nodes[0].devices[1].name="
 	for _, mistake := range []struct{ values, cause string }{
 		{secondDisk + "/dev/vdz", `Cause: .*spec.storage.nodes.*no device /dev/vdz`},
-		{secondDisk + used, `Cause: disk ` + used + ` .*holds a filesystem.*\nDo: +to keep the disk's data, leave it out of spec.storage; only if .*wipefs`},
+		{secondDisk + used, `Cause: disk ` + used + ` .*holds a filesystem.*\nDo: +to keep the disk's data, leave it out of spec.storage only if .*wipefs`},
 		{"--set cephClusterSpec.mon.count=3", `Do: .*lower spec.mon.count`},
 		{
 			"--set cephClusterSpec.resources.crashcollector.requests.memory=1Ti,cephClusterSpec.resources.crashcollector.limits.memory=1Ti",
-			`Cause: .*Insufficient memory.*lower the requests in spec.resources.crashcollector`,
+			`Cause: .*Insufficient memory.*\n(?:Cause: .*\n)*Do: .*lower the requests in spec.resources.crashcollector`,
 		},
 	} {
 		sh.run(t, upgrade+mistake.values)
