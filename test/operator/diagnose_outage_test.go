@@ -113,6 +113,7 @@ func TestWhoWaitsForTheBudgetIsAnEffect(t *testing.T) {
 		t.Errorf("want nothing about a budget that nobody waits for:\n%s", answer)
 	}
 
+	closed.Subject = "osd.1"
 	closed.Message = "waiting: the drain of node n3; " + closed.Message
 	w.report(closed)
 	w.contains(w.answerAbout("cluster"), "waiting: the drain of node n3; no OSD may be evicted")

@@ -369,3 +369,13 @@ func TestReportNamesHoldersAndWaiters(t *testing.T) {
 		t.Errorf("message = %q, want %q", w.Message, want)
 	}
 }
+
+func TestBudgetHasASubjectOnlyWhileItIsWanted(t *testing.T) {
+	closed := &kit.Wait{Subject: "osd.1", Message: "osd.1 is down"}
+	if w := budgetWait(&cephv1.CephCluster{}, nil, budget.Evictions{Closed: closed}); w.Subject != "" {
+		t.Errorf("subject = %q, want none while nobody waits", w.Subject)
+	}
+	if w := budgetWait(&cephv1.CephCluster{}, nil, budget.Evictions{Closed: &kit.Wait{}, Waiting: []string{"c"}}); w.Subject == "" {
+		t.Error("want a subject while a drain waits")
+	}
+}

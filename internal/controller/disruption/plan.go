@@ -253,8 +253,10 @@ func budgetWait(cl *cephv1.CephCluster, holders []string, evictions budget.Evict
 	// Nobody is waiting, so slow polling is enough: a recovery can take days, and a cordon triggers a reconcile anyway.
 	if len(waiting) == 0 && len(holders) == 0 && evictions.Offered == "" {
 		wait.For = pollIdle
+		wait.Subject = "" // the plugin then leaves the report out
 	}
 
+	wait.Subject = cmp.Or(slices.Concat([]string{wait.Subject}, waiting, holders)...)
 	wait.Message = strings.Join(parts, "; ")
 	return &wait
 }

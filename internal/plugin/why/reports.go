@@ -186,12 +186,7 @@ func effectOfReport(r cephv1.Problem) effect {
 	case isSummary(r), ofType(names.ConditionOSDsUp, names.ConditionOSDReplacement, names.ConditionOSDRemoval)(r):
 		return effect{hidden: true} // they retell their cause, or name OSDs that are listed themselves
 	case r.Type == names.ComponentDisruption:
-		// The message begins with who holds the budget or waits for it, if anyone does. What follows the refusal would retell the cause.
-		const refusal = "no OSD may be evicted"
-		users, _, isRefused := strings.Cut(r.Message, refusal)
-		if isRefused {
-			return effect{hidden: users == "", message: users + refusal}
-		}
+		return effect{hidden: r.Subject == ""} // if nobody holds the budget or waits for it, the report only retells its cause
 	case r.Reason == rollout.ReasonOrder:
 		return effect{message: "not upgraded yet"}
 	case r.Reason == rollout.ReasonNotRecovered:
