@@ -12,6 +12,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// JobUnfinished reports whether a Job exists and has not finished.
+func JobUnfinished(j *batchv1.Job) bool {
+	_, _, ended := JobEnd(j)
+	return j != nil && !ended
+}
+
 // JobEnd returns when a Job finished, whether it succeeded, and whether it has finished at all. A
 // failed pod does not count, because the Job may retry. A nil Job has not finished.
 func JobEnd(j *batchv1.Job) (at time.Time, succeeded, ended bool) {

@@ -232,3 +232,16 @@ func IgnoreUninstalled(err error) error {
 	}
 	return err
 }
+
+// ByName indexes the items of a list by their names. The values point into items.
+func ByName[T any, P interface {
+	*T
+	client.Object
+}](items []T) map[string]P {
+	byName := make(map[string]P, len(items))
+	for i := range items {
+		item := P(&items[i])
+		byName[item.GetName()] = item
+	}
+	return byName
+}

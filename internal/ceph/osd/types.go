@@ -69,6 +69,17 @@ type Stretch struct {
 	BucketType int `json:"stretch_mode_bucket"`
 }
 
+// IDsWhere returns the IDs of the OSDs that match, in the order of the map.
+func (m Map) IDsWhere(matches func(OSD) bool) []int {
+	var ids []int
+	for _, o := range m.OSDs {
+		if matches(o) {
+			ids = append(ids, o.ID)
+		}
+	}
+	return ids
+}
+
 // Find returns the OSD of that id; false when the id does not exist.
 func (m Map) Find(id int) (OSD, bool) {
 	// Ceph sorts the OSDs by ID, and callers look up every OSD, so try a binary search. The scan covers an unsorted list.
