@@ -125,7 +125,7 @@ func (q question) servesNothing() bool {
 		stoppedForGood := q.Permanent && !d.up && d.unready
 		return d.fullyStopped() || stoppedForGood
 	}
-	return len(q.asked) > 0 && len(where(q.asked, harmless)) == len(q.asked)
+	return allOf(q.asked, harmless)
 }
 
 // noStopElsewhere refuses while a daemon of another failure domain is stopping and Ceph has not noticed. Ceph's answers
@@ -452,9 +452,14 @@ func majorityRemains(q question) *kit.Wait {
 	return &kit.Wait{Reason: ReasonMon, Message: fmt.Sprintf("only %d of %d mons would be left, which is no quorum", left, members)}
 }
 
+// allOthersDown reports whether there are other daemons, and none of them is up.
+func (q question) allOthersDown() bool {
+	return allOf(q.elsewhere, func(d daemon) bool { return !d.up })
+}
+
 // anotherMgrRuns refuses to stop the last mgr that runs. A cluster with a single mgr has to accept the outage.
 func anotherMgrRuns(q question) *kit.Wait {
-	if len(q.elsewhere) == 0 || slices.ContainsFunc(q.elsewhere, isUp) {
+	if !q.allOthersDown() {
 		return nil
 	}
 	return &kit.Wait{Reason: ReasonMgr, Subject: q.elsewhere[0].name, Message: describe(q.elsewhere) + " is not running"}
@@ -462,7 +467,7 @@ func anotherMgrRuns(q question) *kit.Wait {
 
 // anotherPathRemains refuses to stop the last AVAILABLE gateways. A group with no other gateway has to accept the outage.
 func anotherPathRemains(q question) *kit.Wait {
-	if len(q.elsewhere) == 0 || slices.ContainsFunc(q.elsewhere, isUp) {
+	if !q.allOthersDown() {
 		return nil
 	}
 	return LastPath("")

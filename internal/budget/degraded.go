@@ -111,13 +111,10 @@ func atRest(p pg.PG) bool {
 	return lacksOSD && restingStates.HasAll(strings.Split(p.State, "+")...)
 }
 
-// noOSD stands for a missing shard in the acting set of an erasure-coded PG (CRUSH_ITEM_NONE).
-const noOSD = 1<<31 - 1
-
 // hasSpareCopy reports whether a PG at rest stays active and keeps two copies if any one of its OSDs stops. That is never
 // assumed for a stretched pool, whose PGs also need a copy in each zone.
 func hasSpareCopy(p pg.PG, pool cephosd.Pool) bool {
-	copies := sets.New(p.Acting...).Delete(noOSD).Len()
+	copies := sets.New(p.Acting...).Delete(pg.NoOSD).Len()
 	active := p.Has("active") && !p.Has("stale")
 	stretched := pool.PeeringBuckets != 0
 	return active && !stretched && copies > max(pool.MinSize, 2)
@@ -137,9 +134,7 @@ func (s *State) osdsOfRule(id int) []int {
 	}
 
 	if len(ids) == 0 {
-		for _, o := range s.osdMap.OSDs {
-			ids = append(ids, o.ID)
-		}
+		return s.osdMap.IDsWhere(func(cephosd.OSD) bool { return true })
 	}
 	return ids
 }

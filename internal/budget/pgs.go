@@ -48,9 +48,7 @@ func (s *State) readPGStat(ctx context.Context) (pg.Stat, error) {
 
 	// If Ceph is waiting for all missing OSDs to return, as in an ordinary drain, their failure domains decide alone. The
 	// costly list of all PGs would add nothing.
-	missing := where(s.daemons, daemon.missing)
-	allAwaited := len(missing) > 0 && len(where(missing, daemon.awaited)) == len(missing)
-	if allAwaited {
+	if allOf(where(s.daemons, daemon.missing), daemon.awaited) {
 		return stat, nil
 	}
 	return stat, s.locateDegraded(ctx, stat)
@@ -84,12 +82,7 @@ func (s *State) verifyHealthyPGs(ctx context.Context) (pg.Stat, error) {
 
 // findUnreportedStops sets daemon.statsOutdated for the OSDs that are down while the mgr still maps PGs to them.
 func (s *State) findUnreportedStops(ctx context.Context) error {
-	var down []int
-	for _, o := range s.osdMap.OSDs {
-		if !bool(o.Up) {
-			down = append(down, o.ID)
-		}
-	}
+	down := s.osdMap.IDsWhere(func(o cephosd.OSD) bool { return !bool(o.Up) })
 	if len(down) == 0 {
 		return nil
 	}

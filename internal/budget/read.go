@@ -37,7 +37,6 @@ func (b Budget) readKubernetes(ctx context.Context, kind names.DaemonType, deplo
 	state := &State{
 		budget:      b,
 		kind:        kind,
-		deployments: map[string]*appsv1.Deployment{},
 		pdbSelector: labels.Nothing(),
 		keyMissing:  sets.New[string](),
 		keyUntested: sets.New[string](),
@@ -60,9 +59,7 @@ func (b Budget) readKubernetes(ctx context.Context, kind names.DaemonType, deplo
 	if err != nil {
 		return nil, fmt.Errorf("listing the Deployments of %s daemons: %w", kind, err)
 	}
-	for i := range list.Items {
-		state.deployments[list.Items[i].Name] = &list.Items[i]
-	}
+	state.deployments = kube.ByName(list.Items)
 
 	if state.pdb != nil {
 		state.interpretPDB()

@@ -148,6 +148,11 @@ func where(list []daemon, keep func(daemon) bool) []daemon {
 	return kept
 }
 
+// allOf reports whether the list has daemons, and all of them match.
+func allOf(list []daemon, matches func(daemon) bool) bool {
+	return len(list) > 0 && len(where(list, matches)) == len(list)
+}
+
 func domainsOf(list []daemon) sets.Set[string] {
 	domains := sets.New[string]()
 	for _, d := range list {

@@ -28,7 +28,7 @@ func deviceClasses(tree cephosd.Tree) map[int]string {
 // labelledClass returns the device class in the label of an OSD's Deployment, or "" if the Deployment is for an earlier disk.
 // It is the fallback for an OSD without a class in Ceph, such as between `rm-device-class` and `set-device-class`.
 func (s *DaemonObserved) labelledClass(decision plan.Decision) string {
-	if live := s.Deployments[decision.ID]; live != nil && decision.Action != plan.Rebuild {
+	if live := s.currentDeployment(decision); live != nil {
 		return live.Labels[names.DeviceClassLabel]
 	}
 	return ""

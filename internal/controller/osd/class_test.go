@@ -40,7 +40,6 @@ func newOSD() DaemonObserved {
 	return DaemonObserved{
 		Cluster:   podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i", NodeImage: "n"},
 		Desired:   map[int]*rollout.Recipe{},
-		MapRead:   true,
 		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 		OSDs:      inventory.Rows{0: {Ceph: inventory.State{Exists: true, UUID: "u"}}},
 	}

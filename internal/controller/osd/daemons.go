@@ -71,16 +71,15 @@ type DaemonObserved struct {
 
 	// The second group is read from Ceph.
 
-	// MapRead is true if Map and Tree were read. Ceph is not asked in a cluster without OSDs.
-	MapRead bool
-	Map     cephosd.Map
-	Tree    cephosd.Tree
-	// Unreachable is why the OSD map could not be read, or "".
-	Unreachable string
+	// Map and Tree are empty in a cluster without OSDs, where Ceph is not asked.
+	Map  cephosd.Map
+	Tree cephosd.Tree
+	// Unreachable is why the OSD map could not be read. If it is set, the groups below are incomplete.
+	Unreachable error
 
 	// The third group describes each OSD.
 
-	// OSDs has a row for each OSD, with its reported disks, its Deployment and, if MapRead is true, its state in Ceph.
+	// OSDs has a row for each OSD, with its reported disks, its Deployment and its state in Ceph.
 	OSDs inventory.Rows
 	// Decisions says for each OSD whether its Deployment is created, kept, rebuilt or left alone.
 	Decisions []plan.Decision
@@ -152,30 +151,25 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	}
 
 	// An unreachable Ceph is no error. Plan reports it as a wait.
-	observed.Map, observed.Unreachable = readOSDMap(ctx, cluster)
-	if observed.Unreachable == "" {
-		observed.MapRead = true
-		observed.OSDs.AddCeph(observed.Map)
+	observed.Map, observed.Unreachable = cephosd.Recent(ctx, cluster.Recent())
+	if observed.Unreachable != nil {
+		return observed, nil
 	}
+	observed.OSDs.AddCeph(observed.Map)
 
 	if err := c.readUncachedDeployments(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
 
-	observed.Decisions = plan.Decide(observed.OSDs, observed.MapRead)
-	if observed.createsOrRebuildsAny() {
-		if err := c.findLeftoverPods(ctx, cl, &observed); err != nil {
-			return DaemonObserved{}, err
-		}
+	observed.Decisions = plan.Decide(observed.OSDs)
+	if err := c.findLeftoverPods(ctx, cl, &observed); err != nil {
+		return DaemonObserved{}, err
 	}
 
 	if err := c.inspectPodsOfDownOSDs(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
 
-	if !observed.MapRead {
-		return observed, nil
-	}
 	observed.Tree, err = readTree(ctx, cluster.Ceph)
 	if err != nil {
 		return DaemonObserved{}, err
@@ -216,9 +210,7 @@ func hadOSDs(cl *cephv1.CephCluster) bool {
 // It resets observed.Problems to the reports that cannot be read, so that a second call does not list them twice.
 func (c *Daemons) joinRows(observed *DaemonObserved) {
 	rows, unreadable := c.Inventory.Join(observed.Objects, observed.Cluster.FSID)
-	if observed.MapRead {
-		rows.AddCeph(observed.Map)
-	}
+	rows.AddCeph(observed.Map)
 	observed.OSDs = rows
 
 	observed.Problems = nil
@@ -302,15 +294,18 @@ func (c *Daemons) findLeftoverPods(ctx context.Context, cl *cephv1.CephCluster, 
 	})
 }
 
-// createsOrRebuildsAny reports whether any OSD is to get a new Deployment, or one that is rebuilt for a new disk.
-func (s *DaemonObserved) createsOrRebuildsAny() bool {
-	return slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool { return d.Action == plan.Create || d.Action == plan.Rebuild })
+// currentDeployment returns the Deployment of an OSD. It is nil for an OSD that is rebuilt, whose Deployment is for the old disk.
+func (s *DaemonObserved) currentDeployment(decision plan.Decision) *appsv1.Deployment {
+	if decision.Action == plan.Rebuild {
+		return nil
+	}
+	return s.Deployments[decision.ID]
 }
 
 // Plan implements kit.Controller.
 func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan {
-	if observed.Unreachable != "" {
-		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
+	if observed.Unreachable != nil {
+		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable.Error(), For: time.Second}}
 	}
 
 	result := kit.Plan{Next: observed.nextCheck(cl), Conditions: []kit.Condition{upCondition(cl, observed), mismatchCondition(observed)}}
@@ -410,9 +405,8 @@ func osdsNotUp(observed DaemonObserved) (neverUp, down []int) {
 	for _, decision := range observed.Decisions {
 		inCeph := observed.OSDs[decision.ID].Ceph
 		workload := observed.OSDs[decision.ID].Workload
-		exists := inCeph.Exists && !inCeph.Destroyed
 		mayBeDown := decision.Action == plan.Ignore || decision.Action == plan.Conflict || workload.Replacing || workload.Stopped
-		if mayBeDown || !exists || inCeph.Up {
+		if mayBeDown || !inCeph.Down() {
 			continue
 		}
 
@@ -425,13 +419,7 @@ func osdsNotUp(observed DaemonObserved) (neverUp, down []int) {
 	return neverUp, down
 }
 
-func osdNames(ids []int) string {
-	parts := make([]string, len(ids))
-	for i, id := range ids {
-		parts[i] = ceph.OSDName(id)
-	}
-	return kit.Few(parts)
-}
+func osdNames(ids []int) string { return kit.Few(spec.OSDNames(ids)) }
 
 // Teardown implements kit.Controller. Deployments are deleted with the CephCluster.
 func (*Daemons) Teardown(*cephv1.CephCluster, DaemonObserved) kit.Plan { return kit.Plan{} }

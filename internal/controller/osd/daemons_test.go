@@ -1,6 +1,7 @@
 package osd
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -26,6 +27,20 @@ func deployment(id int, image string) *appsv1.Deployment {
 	return d
 }
 
+func TestNothingStartsWhileCephIsUnreachable(t *testing.T) {
+	cl := &cephv1.CephCluster{Namespace: "ns"}
+	observed := DaemonObserved{
+		Unreachable: errors.New("timed out"),
+		Desired:     map[int]*rollout.Recipe{1: {Build: deployment(1, "new").DeepCopy}},
+		Decisions:   []plan.Decision{{ID: 1, Action: plan.Create}},
+	}
+
+	got := new(Daemons).Plan(cl, observed)
+	if len(got.Apply) > 0 || got.Wait == nil || !strings.Contains(got.Wait.Message, "wait for the mons: timed out") {
+		t.Errorf("plan = %s, want no writes and a wait for the mons", got)
+	}
+}
+
 // A manually deleted Deployment leaves its pod on an unreachable node. A second pod would run the
 // same OSD while the first may still be writing.
 func TestLingeringPodBlocksStart(t *testing.T) {
@@ -42,7 +57,6 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 	observed := DaemonObserved{
 		Deployments: map[int]*appsv1.Deployment{0: deployment(0, "new")},
 		OSDs:        inventory.Rows{1: {Ceph: inventory.State{Exists: true, UUID: "v"}}, 2: {Ceph: inventory.State{Exists: true, UUID: "w"}}},
-		MapRead:     true,
 		Desired:     map[int]*rollout.Recipe{1: {Build: deployment(1, "new").DeepCopy}, 2: {Build: deployment(2, "new").DeepCopy}},
 		Decisions:   []plan.Decision{{ID: 1, Action: plan.Create}, {ID: 2, Action: plan.Create}},
 	}

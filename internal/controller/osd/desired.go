@@ -20,12 +20,7 @@ import (
 // buildDesired fills s.Desired for the OSDs that the operator manages. It also sets s.SplitNodes, and adds to s.Moves,
 // s.Warnings and s.Problems.
 func (s *DaemonObserved) buildDesired(cl *cephv1.CephCluster) {
-	nodes := make([]corev1.Node, 0, len(s.Nodes))
-	for _, n := range s.Nodes {
-		nodes = append(nodes, *n)
-	}
-
-	resolver := selection.NewResolver(&cl.Spec, nodes, s.HostLabel)
+	resolver := selection.NewResolver(&cl.Spec, s.NodeList(), s.HostLabel)
 	locator := s.newLocator(resolver)
 	classes := deviceClasses(s.Tree)
 	cluster := s.Cluster
@@ -55,11 +50,7 @@ func (s *DaemonObserved) buildDesired(cl *cephv1.CephCluster) {
 			s.place(locator, decision, inputs)
 		}
 
-		// The Deployment of an OSD that is rebuilt is for the old disk, so nothing is kept from it.
-		live := s.Deployments[decision.ID]
-		if decision.Action == plan.Rebuild {
-			live = nil
-		}
+		live := s.currentDeployment(decision)
 
 		inputs.cluster = &cluster
 		inputs.keys = s.Keys[decision.ID]

@@ -84,9 +84,8 @@ func (s *DaemonObserved) whyDown(cl *cephv1.CephCluster, id int) *cephv1.Problem
 }
 
 func (o downOSD) nodeAway() *cephv1.Problem {
-	node := o.observed.Nodes[o.node]
 	switch {
-	case o.node == "" || (node != nil && kube.NodeReady(node)):
+	case o.node == "" || kube.NodeReady(o.observed.Nodes[o.node]):
 		return nil
 	case slices.Contains(downtime.Nodes(o.cl), o.node):
 		return &cephv1.Problem{Severity: cephv1.Waiting, Message: "its node " + o.node + " is in maintenance"}

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -30,14 +31,12 @@ func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephC
 		return
 	}
 
-	reported := map[string]bool{}
+	reported := sets.New[string]()
 	for _, report := range observed.Reports {
-		for _, fsid := range report.Foreign {
-			reported[fsid] = true
-		}
+		reported.Insert(report.Foreign...)
 		for _, disk := range report.Unused {
 			if disk.Withheld && disk.Foreign != "" {
-				reported[disk.Foreign] = true
+				reported.Insert(disk.Foreign)
 			}
 		}
 	}
@@ -47,7 +46,7 @@ func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephC
 	if err != nil {
 		// The setting may have been left in a Git repository from an earlier installation. It does not prove that the user wants
 		// to lose this data, so the remedy first says how to keep it.
-		fsids := slices.Sorted(maps.Keys(reported))
+		fsids := sets.List(reported)
 		remedy := reports.KeepOtherCluster(cl, "")
 		if len(fsids) == 1 {
 			remedy = reports.KeepOtherCluster(cl, fsids[0])
@@ -74,8 +73,8 @@ func (c *Provisioner) clustersToSpare(ctx context.Context, cl *cephv1.CephCluste
 	return existingClusters(ctx, c.Live)
 }
 
-// goneClusters returns those of fsids that belong to no cluster in any namespace. It modifies fsids.
-func goneClusters(ctx context.Context, live client.Reader, fsids map[string]bool) ([]string, error) {
+// goneClusters returns those of fsids that belong to no cluster in any namespace.
+func goneClusters(ctx context.Context, live client.Reader, fsids sets.Set[string]) ([]string, error) {
 	if len(fsids) == 0 {
 		return nil, nil
 	}
@@ -85,10 +84,7 @@ func goneClusters(ctx context.Context, live client.Reader, fsids map[string]bool
 		return nil, err
 	}
 
-	for _, fsid := range existing {
-		delete(fsids, fsid)
-	}
-	return slices.Sorted(maps.Keys(fsids)), nil
+	return sets.List(fsids.Difference(sets.New(existing...))), nil
 }
 
 // existingClusters returns the fsids of all namespaces, sorted. A deleted CephCluster whose identity was

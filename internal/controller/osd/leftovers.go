@@ -17,6 +17,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -47,7 +48,7 @@ func (c *Provisioner) findLeftovers(
 		}
 
 		// A Job that still runs keeps its report, because it may yet create OSDs.
-		report := scan.RequestOf(job).ConfigMap
+		report := spec.RequestOf[wire.Provision](job).ConfigMap
 		if _, _, ended := kube.JobEnd(job); !ended {
 			keptMaps.Insert(report)
 		} else if report != "" && statusMaps[report] == nil && job.DeletionTimestamp == nil {
@@ -56,16 +57,16 @@ func (c *Provisioner) findLeftovers(
 	}
 
 	// A reported OSD keeps its report, unless a node in use reports its disk or this cluster's OSD map shows that it is gone.
-	readMap := sync.OnceValues(func() (cephosd.Map, string) { return readOSDMap(ctx, cluster) })
+	readMap := sync.OnceValues(func() (cephosd.Map, error) { return cephosd.Recent(ctx, cluster.Recent()) })
 	onKeptNodes := sync.OnceValue(func() sets.Set[string] { return reportedUUIDs(statusMaps, keptMaps) })
 	mayStillExist := func(record reports.Record) bool {
 		if onKeptNodes().Has(record.UUID) {
 			return false // its disk is in another node now
 		}
 
-		osdMap, unreachable := readMap()
+		osdMap, err := readMap()
 		inCeph, _ := osdMap.Find(record.ID)
-		return unreachable != "" || osdMap.FSID != record.FSID || inCeph.UUID == record.UUID
+		return err != nil || osdMap.FSID != record.FSID || inCeph.UUID == record.UUID
 	}
 
 	for _, name := range sets.List(sets.KeySet(statusMaps).Difference(keptMaps)) {

@@ -6,6 +6,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -39,7 +40,7 @@ func (c *Provisioner) readOccupants(
 		return nil, "", err
 	}
 	rows, _ := c.Inventory.Join(objects, observed.Cluster.FSID) // an unreadable report must not prevent the scan that replaces it
-	osdMap, unreachable := readOSDMap(ctx, cluster)
+	osdMap, unreachable := cephosd.Recent(ctx, cluster.Recent())
 
 	byHost := map[string][]wire.Occupant{}
 	for _, id := range rows.IDs() {
@@ -56,7 +57,7 @@ func (c *Provisioner) readOccupants(
 
 		inCeph, _ := osdMap.Find(id)
 		for _, record := range hostDisksOf(rows[id]) {
-			purged := unreachable == "" && inCeph.UUID != record.UUID
+			purged := unreachable == nil && inCeph.UUID != record.UUID
 			if purged {
 				continue
 			}
@@ -86,8 +87,8 @@ func (c *Provisioner) readOccupants(
 		// A scan replaces the node's report, which is the only record of a swapped disk until its OSD has a Deployment. Without
 		// Ceph, no Deployment is created, and a purged OSD cannot be told from one that exists.
 		lacksDeployment := func(occupant wire.Occupant) bool { return !rows[occupant.OSD].Workload.Exists() }
-		if unreachable != "" && slices.ContainsFunc(occupants[node.Name], lacksDeployment) {
-			return nil, unreachable, nil
+		if unreachable != nil && slices.ContainsFunc(occupants[node.Name], lacksDeployment) {
+			return nil, unreachable.Error(), nil
 		}
 	}
 	return occupants, "", nil

@@ -12,6 +12,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -20,7 +21,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -87,17 +87,14 @@ func onlyReplacing(next kube.MapFunc) kube.MapFunc {
 // NodeChanged filters for Node updates that affect OSD placement, ignoring the kubelet's frequent
 // status writes.
 func NodeChanged() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before := e.ObjectOld.(*corev1.Node)
-		after := e.ObjectNew.(*corev1.Node)
-
+	return kube.Updated(func(before, after *corev1.Node) bool {
 		availabilityChanged := kube.NodeReady(before) != kube.NodeReady(after) || before.Spec.Unschedulable != after.Spec.Unschedulable
 		reinstalled := before.Status.NodeInfo.MachineID != after.Status.NodeInfo.MachineID
 		if availabilityChanged || reinstalled {
 			return true
 		}
 		return fmt.Sprint(before.Labels, before.Spec.Taints) != fmt.Sprint(after.Labels, after.Spec.Taints)
-	}}
+	})
 }
 
 // New implements kit.Controller.
@@ -190,10 +187,7 @@ func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster
 		return fmt.Errorf("listing prepare Jobs: %w", err)
 	}
 
-	jobsByName := map[string]*batchv1.Job{}
-	for i := range jobs.Items {
-		jobsByName[jobs.Items[i].Name] = &jobs.Items[i]
-	}
+	jobsByName := kube.ByName(jobs.Items)
 
 	statusMaps, err := reports.StatusMaps(ctx, c.Cache, cl.Namespace)
 	if err != nil {
@@ -210,9 +204,7 @@ func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster
 		if err != nil {
 			return fmt.Errorf("listing prepare Jobs: %w", err)
 		}
-		for i := range jobs.Items {
-			jobsByName[jobs.Items[i].Name] = &jobs.Items[i]
-		}
+		maps.Copy(jobsByName, kube.ByName(jobs.Items))
 	}
 
 	podsOf, err := c.preparePods(ctx, cl.Namespace)

@@ -39,9 +39,9 @@ func (c *Provisioner) readRetiredPVCs(ctx context.Context, cl *cephv1.CephCluste
 	}
 
 	// Nothing is reported while Ceph does not answer.
-	osdMap, unreachable := readOSDMap(ctx, cluster)
-	stat, err := pg.New(cluster.Ceph).Stat(ctx)
-	if unreachable == "" && err == nil && stat.AllClean() {
+	osdMap, mapErr := cephosd.Recent(ctx, cluster.Recent())
+	stat, statErr := pg.New(cluster.Ceph).Stat(ctx)
+	if mapErr == nil && statErr == nil && stat.AllClean() {
 		observed.Retired = retiredPVCs(cl.Namespace, released, osdMap)
 	}
 	return nil

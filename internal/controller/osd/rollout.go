@@ -14,7 +14,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -64,12 +63,9 @@ func (s *DaemonObserved) rolloutDaemons(ctx context.Context, commander ceph.Comm
 	for _, decision := range s.Decisions {
 		daemon := rollout.Daemon{
 			Name:     ceph.OSDName(decision.ID),
-			Live:     s.Deployments[decision.ID],
+			Live:     s.currentDeployment(decision),
 			Recipe:   s.Desired[decision.ID],
 			Retiring: s.OSDs[decision.ID].Workload.Replacing,
-		}
-		if decision.Action == plan.Rebuild {
-			daemon.Live = nil // it is for the old disk, so nothing runs
 		}
 
 		// An OSD whose old pod still exists is left out, so that it gets no Deployment and cannot run twice.

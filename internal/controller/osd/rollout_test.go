@@ -134,7 +134,7 @@ func TestUnmanagedOSDsAreLeftAloneAndListed(t *testing.T) {
 
 	for name, observed := range map[string]DaemonObserved{"on a PVC": onPVC, "unreported": unreported, "not in the cache": uncached} {
 		cl := clusterAt("20.2.5-0")
-		observed.Decisions = plan.Decide(observed.OSDs, observed.MapRead)
+		observed.Decisions = plan.Decide(observed.OSDs)
 		observed.buildDesired(cl)
 		if p := planRollout(t, cl, cephtest.Healthy(t, 3, 1), observed); len(p.Apply) > 0 || !strings.Contains(fmt.Sprint(p.Wait), "not on Ceph 20.2.5: osd.0 (20.2.4)") {
 			t.Errorf("%s: plan = %s, want no writes and a wait that names osd.0 with 20.2.4", name, p)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -118,21 +119,19 @@ func rescanTriggers(observed *scan.Observed, jobs []batchv1.Job) (triggers map[s
 // slots are in the node's request.
 func unknownSlots(ctx context.Context, cluster access.Cluster, deployments map[int]*appsv1.Deployment, known []int) map[string]string {
 	messages := map[string]string{}
-	var osdMap *cephosd.Map
+
+	// Ceph is asked only if some OSD needs it.
+	readMap := sync.OnceValues(func() (cephosd.Map, error) { return cephosd.Recent(ctx, cluster.Recent()) })
 	for _, id := range slices.Sorted(maps.Keys(deployments)) {
 		deployment := deployments[id]
 		if slices.Contains(known, id) || !hasReplacement(deployment.Annotations) || deployment.Labels[names.PVCLabel] != "" {
 			continue
 		}
 
-		// Ceph is asked only if some OSD needs it.
-		if osdMap == nil {
-			got, why := readOSDMap(ctx, cluster)
-			if why != "" {
-				messages[spec.HostOf(deployment)] = fmt.Sprintf("osd.%d is being replaced, and its state cannot be read from Ceph: %s", id, why)
-				continue
-			}
-			osdMap = &got
+		osdMap, err := readMap()
+		if err != nil {
+			messages[spec.HostOf(deployment)] = fmt.Sprintf("osd.%d is being replaced, and its state cannot be read from Ceph: %v", id, err)
+			continue
 		}
 
 		record, recorded := reports.OnDeployment(deployment)
@@ -156,15 +155,6 @@ func unknownSlots(ctx context.Context, cluster access.Cluster, deployments map[i
 		}
 	}
 	return messages
-}
-
-// readOSDMap returns the OSD map, or why it could not be read.
-func readOSDMap(ctx context.Context, cluster access.Cluster) (osdMap cephosd.Map, why string) {
-	osdMap, err := cephosd.Recent(ctx, cluster.Recent())
-	if err != nil {
-		return osdMap, err.Error()
-	}
-	return osdMap, ""
 }
 
 // hasReplacement reports whether a replacement is requested or in progress.

@@ -32,9 +32,7 @@ func (c *Daemons) inspectPodsOfDownOSDs(ctx context.Context, cl *cephv1.CephClus
 			}
 		}
 
-		inCeph := observed.OSDs[decision.ID].Ceph
-		isDown := inCeph.Exists && !inCeph.Up && !inCeph.Destroyed
-		if decision.Action == plan.Keep && isDown {
+		if decision.Action == plan.Keep && observed.OSDs[decision.ID].Ceph.Down() {
 			downByLabel[strconv.Itoa(decision.ID)] = decision.ID
 		}
 	}
@@ -63,7 +61,7 @@ func (c *Daemons) inspectPodsOfDownOSDs(ctx context.Context, cl *cephv1.CephClus
 
 		// A cordoned node would get no new pod, while this one may still start, as when the disk returns under its old name.
 		node := observed.Nodes[pod.Spec.NodeName]
-		takesNewPod := node != nil && kube.NodeReady(node) && !node.Spec.Unschedulable
+		takesNewPod := kube.NodeReady(node) && !node.Spec.Unschedulable
 		if takesNewPod && cannotStart(pod) {
 			observed.Stranded = append(observed.Stranded, Stranded{ID: id, Pod: pod})
 		}

@@ -73,7 +73,7 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 	// A purged OSD on PVCs may have lost its Deployment too. Only its PVCs then remain.
 	for _, member := range observed.Sets.Members {
 		preparedForCluster := member.UUID != "" && member.FSID == observed.Cluster.FSID
-		goneFromCeph := observed.MapRead && observed.OSDs[member.ID].Ceph.UUID != member.UUID
+		goneFromCeph := observed.OSDs[member.ID].Ceph.UUID != member.UUID
 		if preparedForCluster && member.Deployment == nil && goneFromCeph {
 			add(member.ID, cephv1.Problem{
 				Reason: "OSDPurged", Message: fmt.Sprintf("PVC %s holds an osd.%d that Ceph no longer has", member.Volumes.Data, member.ID),

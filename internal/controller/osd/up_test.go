@@ -34,7 +34,7 @@ func TestUpCondition(t *testing.T) {
 // A PVC holds an OSD that this cluster's Ceph does not have. The user is told to delete it only if it was this cluster's OSD.
 func TestNoAdviceToDeleteAnotherClustersPVC(t *testing.T) {
 	for _, fsid := range []string{"ours", "theirs"} {
-		observed := DaemonObserved{MapRead: true}
+		observed := DaemonObserved{}
 		observed.Cluster.FSID = "ours"
 		observed.Sets.Members = []deviceset.Member{{UUID: "u", FSID: fsid, Volumes: &wire.Volumes{}}}
 		if got := upCondition(&cephv1.CephCluster{}, observed).Message; strings.Contains(got, "delete") != (fsid == "ours") {

@@ -26,6 +26,17 @@ const (
 	Multipath Type = "mpath"
 )
 
+// IsWholeDisk reports whether the type is that of a disk, or of a loop device, which stands in for one in tests.
+func (t Type) IsWholeDisk() bool { return t == Disk || t == Loop }
+
+// IsAllowedDisk is IsWholeDisk for a device that is to be written. A loop device counts only with allowLoop.
+func (t Type) IsAllowedDisk(allowLoop bool) bool {
+	if t == Loop {
+		return allowLoop
+	}
+	return t == Disk
+}
+
 // Role is the part that a device plays for an OSD.
 type Role string
 
@@ -210,6 +221,9 @@ func (d Device) ByPath() string {
 	return ""
 }
 
+// HasLink reports whether link is one of the device's udev links. A link that was never recorded matches no device.
+func (d Device) HasLink(link string) bool { return link != "" && slices.Contains(d.Links, link) }
+
 // Matches reports whether ref names this device: its kernel name, its path, or one of its links.
 // Relative names are taken as below /dev.
 func (d Device) Matches(ref string) bool {
@@ -253,6 +267,16 @@ func Tree(d Device, all []Device) []Device {
 		}
 	}
 	return tree
+}
+
+// MultipathOf returns the multipath device that d is a path of.
+func MultipathOf(d Device, all []Device) (_ Device, found bool) {
+	for _, other := range all {
+		if other.Type == Multipath && slices.Contains(d.Children, other.Name) {
+			return other, true
+		}
+	}
+	return Device{}, false
 }
 
 // FindPartition returns the index of the partition whose udev link has this PARTUUID, or -1 if

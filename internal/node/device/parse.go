@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -14,14 +13,14 @@ import (
 // --all --output`. All of them exist in util-linux 2.37 and newer.
 const LsblkColumns = "NAME,KNAME,PATH,TYPE,SIZE,RO,ROTA,PKNAME,MOUNTPOINTS,FSTYPE,PTTYPE,SERIAL,WWN,MODEL,VENDOR,MAJ:MIN"
 
-// lsblkDevice is one entry in the JSON output of lsblk.
+// lsblkDevice is one entry in the JSON output of lsblk. Every release that has LsblkColumns prints numbers and booleans unquoted.
 type lsblkDevice struct {
 	KName    string        `json:"kname"`
 	Path     string        `json:"path"`
 	Type     string        `json:"type"`
-	Size     flexUint      `json:"size"`
-	RO       flexBool      `json:"ro"`
-	Rota     flexBool      `json:"rota"`
+	Size     uint64        `json:"size"`
+	RO       bool          `json:"ro"`
+	Rota     bool          `json:"rota"`
 	Mounts   []string      `json:"mountpoints"`
 	FSType   string        `json:"fstype"`
 	PTType   string        `json:"pttype"`
@@ -31,39 +30,6 @@ type lsblkDevice struct {
 	Vendor   string        `json:"vendor"`
 	MajMin   string        `json:"maj:min"`
 	Children []lsblkDevice `json:"children"`
-}
-
-// flexUint accepts 5 and "5", because the format differs between util-linux releases.
-type flexUint uint64
-
-func (u *flexUint) UnmarshalJSON(b []byte) error {
-	text := strings.Trim(string(b), `"`)
-	if text == "null" || text == "" {
-		*u = 0
-		return nil
-	}
-
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		return fmt.Errorf("size %q is not a number of bytes (was lsblk run with --bytes?)", text)
-	}
-	*u = flexUint(n)
-	return nil
-}
-
-// flexBool accepts true, "1" and 1.
-type flexBool bool
-
-func (f *flexBool) UnmarshalJSON(b []byte) error {
-	switch text := strings.Trim(string(b), `"`); text {
-	case "true", "1":
-		*f = true
-	case "false", "0", "null", "":
-		*f = false
-	default:
-		return fmt.Errorf("%q is neither true nor false", text)
-	}
-	return nil
 }
 
 // ParseLsblk reads `lsblk --json --bytes --all --output LsblkColumns`. Devices
@@ -111,8 +77,8 @@ func ParseLsblk(out []byte) ([]Device, error) {
 
 func (l lsblkDevice) device() *Device {
 	dev := &Device{
-		Name: l.KName, Path: cmp.Or(l.Path, "/dev/"+l.KName), Type: Type(l.Type), Size: uint64(l.Size),
-		ReadOnly: bool(l.RO), Rotational: bool(l.Rota), HasNode: true,
+		Name: l.KName, Path: cmp.Or(l.Path, "/dev/"+l.KName), Type: Type(l.Type), Size: l.Size,
+		ReadOnly: l.RO, Rotational: l.Rota, HasNode: true,
 		FSType: l.FSType, PartTable: l.PTType,
 		Serial: strings.TrimSpace(l.Serial), WWN: strings.TrimSpace(l.WWN),
 		Model: strings.TrimSpace(l.Model), Vendor: strings.TrimSpace(l.Vendor),

@@ -14,8 +14,10 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -86,13 +88,9 @@ func summarize(stderr string) string {
 
 // isStackFrame reports whether a line of a Ceph program's crash dump is a frame of the stack trace ("7: ..."), or one of
 // the recent log entries before it ("-7> ...").
-func isStackFrame(line string) bool {
-	number, _, ok := strings.Cut(line, " ")
-	digits := strings.TrimPrefix(strings.TrimRight(number, ":>"), "-")
-	numeric := digits != "" && strings.Trim(digits, "0123456789") == ""
-	oneSeparator := len(strings.TrimPrefix(number, "-")) == len(digits)+1
-	return ok && numeric && oneSeparator
-}
+func isStackFrame(line string) bool { return stackFrame().MatchString(line) }
+
+var stackFrame = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^-?[0-9]+[:>] `) })
 
 // Unwrap returns the underlying error.
 func (e *Error) Unwrap() error { return e.Err }

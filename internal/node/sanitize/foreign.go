@@ -60,11 +60,7 @@ func (h Host) checkNotRunning(observed inspect.Result, fsid string) error {
 		}
 
 		// Every error refuses the wipe, because a device that cannot be opened is not known to be unused.
-		opened, err := openExclusive(h.pathToOpen(part{Found: found}))
-		if err == nil {
-			err = opened.file.Close()
-		}
-		if err != nil {
+		if err := checkNotHeld(h.pathToOpen(part{Found: found})); err != nil {
 			return fmt.Errorf("%s: %w", found.Path, err)
 		}
 	}

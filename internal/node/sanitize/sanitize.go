@@ -199,7 +199,7 @@ func findParts(observed inspect.Result, req task.Request) []part {
 
 		candidate := part{Found: found}
 		if i := device.Find(observed.Devices, found.Path); raw && i >= 0 {
-			if isMultipathMember(observed.Devices, observed.Devices[i]) {
+			if _, isPath := device.MultipathOf(observed.Devices[i], observed.Devices); isPath {
 				continue // The disk is wiped through its multipath device, which is listed separately.
 			}
 
@@ -213,14 +213,6 @@ func findParts(observed inspect.Result, req task.Request) []part {
 		parts = append(parts, candidate)
 	}
 	return parts
-}
-
-// isMultipathMember reports whether d is one of the paths of a multipath device.
-func isMultipathMember(devices []device.Device, d device.Device) bool {
-	return slices.ContainsFunc(d.Children, func(child string) bool {
-		i := slices.IndexFunc(devices, func(c device.Device) bool { return c.Name == child })
-		return i >= 0 && devices[i].Type == device.Multipath
-	})
 }
 
 // reportMissing returns an item for each expected OSD whose data device was not found.
@@ -401,11 +393,7 @@ func (h Host) closeMapping(ctx context.Context, target part) error {
 
 	// The exclusive open tests whether the mapping is in use: it fails while an OSD runs on it. The descriptor is closed at
 	// once, because it would itself keep cryptsetup from closing the mapping.
-	mapping, err := openExclusive(path)
-	if err != nil {
-		return fmt.Errorf("its open mapping %s: %w", target.LVUUID, err)
-	}
-	if err := mapping.file.Close(); err != nil {
+	if err := checkNotHeld(path); err != nil {
 		return fmt.Errorf("its open mapping %s: %w", target.LVUUID, err)
 	}
 

@@ -45,12 +45,8 @@ func (h Host) checkStopped(ctx context.Context, req task.Request) error {
 		}
 
 		// Only a busy device shows that the cluster runs. A closed mapping or an inactive LV cannot be opened at all.
-		opened, err := openExclusive(path)
-		if errors.Is(err, errHeld) {
+		if err := checkNotHeld(path); errors.Is(err, errHeld) {
 			return fmt.Errorf("%s of cluster %s %w", target.Path, req.FSID, err)
-		}
-		if err == nil {
-			_ = opened.file.Close()
 		}
 	}
 

@@ -89,6 +89,15 @@ func openExclusive(path string) (disk, error) {
 	return disk{file: file, size: size}, nil
 }
 
+// checkNotHeld opens a device exclusively and closes it again. It returns errHeld if the device is in use.
+func checkNotHeld(path string) error {
+	opened, err := openExclusive(path)
+	if err != nil {
+		return err
+	}
+	return opened.file.Close()
+}
+
 // wipe overwrites the disk of OSD uuid and verifies by reading back. uuid is "" for an encrypted disk, whose
 // labels cannot be read.
 func (d disk) wipe(ctx context.Context, uuid string, how method) error {

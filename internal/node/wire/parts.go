@@ -82,7 +82,7 @@ func SameDevice(a, b Part) bool {
 	return (a.VG != "" && a.VG == b.VG) || SameDisk(a, b)
 }
 
-func hasKnownDisk(p Part) bool { return p.Serial != "" || p.WWN != "" || p.Disk != "" }
+func hasKnownDisk(p Part) bool { return p.Location().Identified() || p.Disk != "" }
 
 // MetadataParts returns the OSD's database and WAL, as far as it has them.
 func (o OSD) MetadataParts() []*Part {
@@ -98,6 +98,16 @@ func (o OSD) MetadataPart() *Part {
 		}
 	}
 	return nil
+}
+
+// MetadataOffLVM returns the first of the OSD's database and WAL that is not a logical volume. A new OSD cannot reuse such a part.
+func (o OSD) MetadataOffLVM() (_ Part, found bool) {
+	for _, p := range o.MetadataParts() {
+		if p.LV == "" {
+			return *p, true
+		}
+	}
+	return Part{}, false
 }
 
 // HasMetadataOn reports whether the OSD's database or WAL is on a device.

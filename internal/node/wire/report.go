@@ -115,8 +115,7 @@ const (
 
 // isWholeDisk reports whether a line of the report is a disk that can be plugged in.
 func (d Device) isWholeDisk() bool {
-	isDisk := d.Type == device.Disk || d.Type == device.Loop
-	return isDisk && d.Size > 0 && d.Reason != NoDeviceNode && d.Reason != UnsupportedDeviceType
+	return d.Type.IsWholeDisk() && d.Size > 0 && d.Reason != NoDeviceNode && d.Reason != UnsupportedDeviceType
 }
 
 // Spare reports whether the device is a disk that the spec does not select, and that shows no sign of any use.

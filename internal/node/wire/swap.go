@@ -145,5 +145,8 @@ func (p Part) Location() Disk {
 	return Disk{Serial: p.Serial, WWN: p.WWN, ByPath: p.ByPath, Enclosure: p.Enclosure, Bay: p.Bay, ByID: p.ByID}
 }
 
+// Identified reports whether the disk has a serial number or WWN, by which it can be recognized in any slot.
+func (o Disk) Identified() bool { return o.Serial != "" || o.WWN != "" }
+
 // Place describes the disk's enclosure and bay for messages. It returns "" if they are not known.
 func (o Disk) Place() string { return device.Place(o.Enclosure, o.Bay) }

@@ -101,7 +101,7 @@ func NewInventory(pvcs []corev1.PersistentVolumeClaim, deployments []appsv1.Depl
 		}
 
 		record, ok := RecordOf(pvc)
-		remains := pvc.DeletionTimestamp == nil || pvcguard.Held(pvc) || deployment != nil
+		remains := stays(pvc) || deployment != nil
 		if ok && remains {
 			inventory.Members = append(inventory.Members, Member{Record: record, PVC: pvc, Deployment: deployment})
 		}
@@ -194,9 +194,8 @@ func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
 		if pvc == nil {
 			continue
 		}
-		remains := pvc.DeletionTimestamp == nil || pvcguard.Held(pvc)
 		belongsToOSD := role == device.RoleBlock || pvc.Annotations[names.DataPVCAnnotation] == osd.Volumes.Data
-		if remains && belongsToOSD {
+		if stays(pvc) && belongsToOSD {
 			pvcs = append(pvcs, pvc)
 		}
 	}
@@ -204,6 +203,9 @@ func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
 }
 
 type claim = corev1.PersistentVolumeClaim
+
+// stays reports whether a PVC has not been deleted, or is kept by the operator's finalizer.
+func stays(pvc *claim) bool { return pvc.DeletionTimestamp == nil || pvcguard.Held(pvc) }
 
 // patch returns the action that changes a PVC. what is a verb for its description, such as "adopting". PVCs are patched and
 // not applied, because most of their spec is immutable.

@@ -153,15 +153,8 @@ func (p *planner) awaitsDestroy(member Member) bool {
 // wipeWithdrawn reports whether a Job was allowed to wipe the OSDs of other clusters, and that permission has changed since:
 // the user has turned it off, or the list of clusters to spare is now another. wipeExcept is the current list.
 func wipeWithdrawn(job *batchv1.Job, wipeExcept []string) bool {
-	for _, container := range job.Spec.Template.Spec.Containers {
-		for _, env := range container.Env {
-			var req wire.PreparePVC
-			if env.Name == wire.Env && wire.Decode(env.Value, &req) == nil {
-				return len(req.WipeExcept) > 0 && !slices.Equal(req.WipeExcept, wipeExcept)
-			}
-		}
-	}
-	return false
+	requested := spec.RequestOf[wire.PreparePVC](job).WipeExcept
+	return len(requested) > 0 && !slices.Equal(requested, wipeExcept)
 }
 
 // createVolumes creates a member's metadata and WAL PVCs. It returns the PVCs that are not bound, and

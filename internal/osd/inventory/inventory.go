@@ -53,6 +53,9 @@ type State struct {
 	Booted bool
 }
 
+// Down reports whether the OSD exists, is not destroyed, and is not up.
+func (s State) Down() bool { return s.Exists && !s.Destroyed && !s.Up }
+
 // Workload is an OSD's Deployment. It is zero if there is none.
 type Workload struct {
 	// Deployment is shared with the informer cache.

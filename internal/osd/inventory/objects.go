@@ -26,6 +26,15 @@ type Objects struct {
 	Sets deviceset.Inventory
 }
 
+// NodeList returns shallow copies of the nodes, in no particular order.
+func (o Objects) NodeList() []corev1.Node {
+	nodes := make([]corev1.Node, 0, len(o.Nodes))
+	for _, node := range o.Nodes {
+		nodes = append(nodes, *node)
+	}
+	return nodes
+}
+
 // Read lists the Objects of a namespace.
 func Read(ctx context.Context, from client.Reader, namespace string) (Objects, error) {
 	deployments, err := Deployments(ctx, from, namespace)
@@ -33,7 +42,7 @@ func Read(ctx context.Context, from client.Reader, namespace string) (Objects, e
 		return Objects{}, err
 	}
 
-	objects := Objects{Deployments: deployments, Nodes: map[string]*corev1.Node{}}
+	objects := Objects{Deployments: deployments}
 	objects.Reports, err = reports.StatusMaps(ctx, from, namespace)
 	if err != nil {
 		return Objects{}, err
@@ -43,9 +52,7 @@ func Read(ctx context.Context, from client.Reader, namespace string) (Objects, e
 	if err != nil {
 		return Objects{}, fmt.Errorf("listing nodes: %w", err)
 	}
-	for i := range nodes.Items {
-		objects.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
-	}
+	objects.Nodes = kube.ByName(nodes.Items)
 
 	objects.Sets, err = deviceset.Read(ctx, from, namespace)
 	if err != nil {

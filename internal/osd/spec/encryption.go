@@ -88,12 +88,9 @@ func AddKeys(cluster podspec.Cluster, pod *corev1.PodSpec, pvc, container string
 
 	// The first init container stays podspec.CopyBin.
 	pod.InitContainers = slices.Insert(pod.InitContainers, 1, fetch)
-	for _, list := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
-		for i := range list {
-			if list[i].Name == container {
-				list[i].VolumeMounts = append(slices.Clone(list[i].VolumeMounts), cryptLocks, corev1.VolumeMount{Name: "keys", MountPath: wire.LUKSKeyDir, ReadOnly: true})
-			}
-		}
+	keys := corev1.VolumeMount{Name: "keys", MountPath: wire.LUKSKeyDir, ReadOnly: true}
+	for _, user := range containersNamed(pod, container) {
+		user.VolumeMounts = append(slices.Clone(user.VolumeMounts), cryptLocks, keys)
 	}
 }
 

@@ -60,11 +60,9 @@ func AddKeyring(deployment *appsv1.Deployment, keys Keys) {
 	}
 
 	pod.Spec.Volumes = append(pod.Spec.Volumes, podspec.KeyringVolume(keys.Secret))
-	for i := range pod.Spec.InitContainers {
-		if container := &pod.Spec.InitContainers[i]; container.Name == "activate" {
-			mount := corev1.VolumeMount{Name: podspec.VolumeKeyring, MountPath: cephconf.OSDKeyDir, ReadOnly: true}
-			container.VolumeMounts = append(slices.Clip(container.VolumeMounts), mount)
-		}
+	for _, container := range containersNamed(&pod.Spec, "activate") {
+		mount := corev1.VolumeMount{Name: podspec.VolumeKeyring, MountPath: cephconf.OSDKeyDir, ReadOnly: true}
+		container.VolumeMounts = append(slices.Clip(container.VolumeMounts), mount)
 	}
 }
 

@@ -136,20 +136,25 @@ func (o Operation) Requested(deployment *appsv1.Deployment, id int, cluster *cep
 
 // Requests returns the operations that have an annotation, with any value, Replace first.
 func Requests(annotations map[string]string) []Operation {
-	has := func(annotation string) bool {
-		_, ok := annotations[annotation]
-		return ok
-	}
-
 	var operations []Operation
-	if has(names.ReplaceAnnotation) || has(names.ReplaceMetadataDeviceAnnotation) {
+	if HasAny(annotations, names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation) {
 		operations = append(operations, Replace)
 	}
-	if has(names.RemoveAnnotation) {
+	if HasAny(annotations, names.RemoveAnnotation) {
 		operations = append(operations, Remove)
 	}
-	if has(names.MigrateAnnotation) {
+	if HasAny(annotations, names.MigrateAnnotation) {
 		operations = append(operations, Migrate)
 	}
 	return operations
+}
+
+// HasAny reports whether any of the keys is among the annotations, even with an empty value.
+func HasAny(annotations map[string]string, keys ...string) bool {
+	for _, key := range keys {
+		if _, ok := annotations[key]; ok {
+			return true
+		}
+	}
+	return false
 }

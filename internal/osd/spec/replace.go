@@ -93,12 +93,7 @@ func AbandonConfirmation(id int) string { return "yes-really-purge-osd-" + strco
 // Replacing reports whether an OSD's Deployment is part of an accepted replacement, removal or
 // migration. Other controllers must not modify such a Deployment, regardless of its labels.
 func Replacing(annotations map[string]string) bool {
-	for _, annotation := range []string{names.ReplaceInProgressAnnotation, names.ReadyForSwapAnnotation, names.ReplacementStateAnnotation} {
-		if _, ok := annotations[annotation]; ok {
-			return true
-		}
-	}
-	return false
+	return HasAny(annotations, names.ReplaceInProgressAnnotation, names.ReadyForSwapAnnotation, names.ReplacementStateAnnotation)
 }
 
 // MetadataRequested reports whether the annotations of OSD id request the replacement of its metadata device.

@@ -104,12 +104,8 @@ func AddRookRecord(deployment *appsv1.Deployment, osd OSD, live *appsv1.Deployme
 	env = slices.DeleteFunc(env, func(e corev1.EnvVar) bool { return e.Value == "" })
 
 	pod := &deployment.Spec.Template
-	for _, list := range [][]corev1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
-		for i := range list {
-			if container := &list[i]; container.Name == "osd" || container.Name == "activate" {
-				container.Env = slices.Concat(container.Env, env)
-			}
-		}
+	for _, container := range containersNamed(&pod.Spec, "activate", "osd") {
+		container.Env = slices.Concat(container.Env, env)
 	}
 
 	if diskType != "" {

@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -102,6 +103,43 @@ func RequestHash(req wire.Provision, reason string) string {
 
 	sum := sha256.Sum256([]byte(wire.Encode(req) + reason))
 	return hex.EncodeToString(sum[:8])
+}
+
+// RequestOf returns the request that a Job passes to castellan-node. It is the zero value unless the Job has a request of this type.
+func RequestOf[Request any](job *batchv1.Job) Request {
+	for _, container := range job.Spec.Template.Spec.Containers {
+		for _, env := range container.Env {
+			var request Request
+			if env.Name == wire.Env && wire.Decode(env.Value, &request) == nil {
+				return request
+			}
+		}
+	}
+
+	var none Request
+	return none
+}
+
+// containersNamed returns the init containers and containers of a pod that have one of the names.
+func containersNamed(pod *corev1.PodSpec, wanted ...string) []*corev1.Container {
+	var found []*corev1.Container
+	for _, list := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
+		for i := range list {
+			if slices.Contains(wanted, list[i].Name) {
+				found = append(found, &list[i])
+			}
+		}
+	}
+	return found
+}
+
+// OSDNames returns "osd.3" and so on for OSD IDs.
+func OSDNames(ids []int) []string {
+	osds := make([]string, len(ids))
+	for i, id := range ids {
+		osds[i] = ceph.OSDName(id)
+	}
+	return osds
 }
 
 // Prepare holds the inputs for one node's prepare Job.
@@ -203,10 +241,10 @@ type OSD struct {
 	// Host is the hostname label of the node the OSD is pinned to.
 	Host string
 	// Location is the CRUSH location, such as "root=default host=node1 zone=a".
-	Location                       string
-	DeviceClass                    string
-	InitialWeight, PrimaryAffinity string
-	Startup, Liveness              *cephv1.ProbeSpec
+	Location          string
+	DeviceClass       string
+	InitialWeight     string
+	Startup, Liveness *cephv1.ProbeSpec
 	// Exported is the address of the OSD's Service in the cluster set, or "".
 	Exported string
 	// FlappingHours delays the restart of an OSD that shut itself down; 0 for no delay.

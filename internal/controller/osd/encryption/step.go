@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
@@ -65,9 +66,8 @@ func (p *planner) change(key *key, record osdkey.Record, what string, op operati
 
 	// The key must outlive the CephCluster, as its volumes can. With an owner, the garbage collector would delete the Secret.
 	secret.OwnerReferences = nil
-	mayAddFinalizer := !access.Stopping(p.cluster) && secret.DeletionTimestamp == nil
-	if mayAddFinalizer && !slices.Contains(secret.Finalizers, names.DisasterProtectionFinalizer) {
-		secret.Finalizers = append(secret.Finalizers, names.DisasterProtectionFinalizer)
+	if !access.Stopping(p.cluster) && secret.DeletionTimestamp == nil {
+		controllerutil.AddFinalizer(secret, names.DisasterProtectionFinalizer)
 	}
 
 	return change{what: what, pvc: key.PVC, secret: secret, record: record, op: op}

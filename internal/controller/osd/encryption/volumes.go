@@ -135,9 +135,7 @@ func (k *key) checkable() bool {
 // runningChecks counts the check Jobs that have not ended.
 func (p *planner) runningChecks() (count int) {
 	for _, key := range p.Keys {
-		job := p.job(key.checkJobName(p.Now))
-		_, _, ended := kube.JobEnd(job)
-		if job != nil && !ended {
+		if kube.JobUnfinished(p.job(key.checkJobName(p.Now))) {
 			count++
 		}
 	}

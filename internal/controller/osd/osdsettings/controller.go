@@ -50,15 +50,12 @@ func Options() kit.Options {
 
 // becameReadyOrChanged filters for OSDs that became ready or whose record or class changed.
 func becameReadyOrChanged() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before := e.ObjectOld.(*appsv1.Deployment)
-		after := e.ObjectNew.(*appsv1.Deployment)
-
+	return kube.Updated(func(before, after *appsv1.Deployment) bool {
 		becameReady := before.Status.ReadyReplicas == 0 && after.Status.ReadyReplicas > 0
 		recordChanged := before.Annotations[names.OSDRecordAnnotation] != after.Annotations[names.OSDRecordAnnotation]
 		newClass := before.Labels[names.DeviceClassLabel] != after.Labels[names.DeviceClassLabel]
 		return becameReady || recordChanged || newClass
-	}}
+	})
 }
 
 // classChanged filters for Nodes whose device class label has changed.
@@ -102,9 +99,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	// Ceph is asked only if the spec has something to compare with it.
 	observed.Root = storage.Config[storageconfig.CrushRoot]
 	observed.Queried = observed.Root != "" || slices.ContainsFunc(observed.Desired, func(want Desired) bool {
-		managesClass := observed.Allowed.Class && want.Class != ""
-		managesWeight := observed.Allowed.Weight && !want.FixedWeight
-		return want.Affinity != nil || managesClass || managesWeight
+		return want.Affinity != nil || observed.Allowed.managesClass(want) || observed.Allowed.managesWeight(want)
 	})
 	if !observed.Queried {
 		return observed, nil

@@ -43,6 +43,10 @@ type Actual struct {
 // Allowed are the updates of existing OSDs that the spec allows.
 type Allowed struct{ Class, Weight bool }
 
+func (a Allowed) managesClass(want Desired) bool { return a.Class && want.Class != "" }
+
+func (a Allowed) managesWeight(want Desired) bool { return a.Weight && !want.FixedWeight }
+
 // Update is one change of one OSD.
 type Update struct {
 	ID int
@@ -87,7 +91,7 @@ func Compare(want []Desired, have map[int]Actual, allow Allowed) []Update {
 			continue
 		}
 
-		if allow.Class && desired.Class != "" && desired.Class != actual.Class {
+		if allow.managesClass(desired) && desired.Class != actual.Class {
 			// Ceph requires removing the old class first. An OSD without a class matches no
 			// class-specific rule, so the new one is set immediately.
 			if actual.Class != "" {
@@ -97,9 +101,8 @@ func Compare(want []Desired, have map[int]Actual, allow Allowed) []Update {
 		}
 
 		sizeTiB := float64(actual.Size) / (1 << 40)
-		managesWeight := allow.Weight && !desired.FixedWeight
 		weightTooLow := actual.Weight > 0 && sizeTiB > 0 && actual.Weight < sizeTiB*(1-tolerance)
-		if managesWeight && weightTooLow {
+		if allow.managesWeight(desired) && weightTooLow {
 			updates = append(updates, Update{ID: desired.ID, What: SetWeight, Number: math.Floor(sizeTiB*1e5) / 1e5})
 		}
 

@@ -40,19 +40,19 @@ type Decision struct {
 }
 
 // Decide returns one decision for each ID that has a disk or a Deployment, in the order of IDs.
-// mapRead is true if the rows have Ceph's state.
-func Decide(osds inventory.Rows, mapRead bool) []Decision {
+// Rows without Ceph's state start no OSD and change no Deployment's disk.
+func Decide(osds inventory.Rows) []Decision {
 	var decisions []Decision
 	for _, id := range osds.IDs() {
 		if osd := osds[id]; len(osd.Disks) > 0 || osd.Workload.Exists() {
-			decisions = append(decisions, decide(id, osd, mapRead))
+			decisions = append(decisions, decide(id, osd))
 		}
 	}
 	return decisions
 }
 
 // decide chooses the action for one OSD. It first handles the OSDs that must not be touched, and then compares the disks with Ceph.
-func decide(id int, osd inventory.OSD, mapRead bool) Decision {
+func decide(id int, osd inventory.OSD) Decision {
 	workload := osd.Workload
 	hasDeployment := workload.Exists()
 	records := osd.Disks
@@ -81,16 +81,6 @@ func decide(id int, osd inventory.OSD, mapRead bool) Decision {
 		}
 	}
 
-	if !mapRead {
-		decision.Action = Keep
-		decision.Record = workload.Record
-		decision.Why = "Ceph is unreachable"
-		if !hasDeployment {
-			decision.Action = Ignore
-		}
-		return decision
-	}
-
 	// A disk is current if it has the UUID that Ceph knows for this ID. The order of the cases matters: the first three handle
 	// several current disks and none, so the others can rely on exactly one.
 	current, why := currentDisks(id, osd.Ceph, records)
@@ -104,9 +94,7 @@ func decide(id int, osd inventory.OSD, mapRead bool) Decision {
 			decision.Why += fmt.Sprintf("; if node %s is down or cordoned and so cannot be scanned, delete its outdated report, ConfigMap %s",
 				current[i].Node, spec.StatusMap(current[i].Node))
 		}
-		if hasDeployment {
-			decision.Record = workload.Record
-		}
+		decision.Record = workload.Record
 	case len(current) == 0 && hasDeployment:
 		// The disk may be missing or merely unreported. Neither is a reason to change the Deployment.
 		decision.Action = Keep

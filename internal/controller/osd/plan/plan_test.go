@@ -19,7 +19,6 @@ func disk(id int, uuid, node string) reports.Record {
 // facts is the input of a test case. Known is the OSD map, Records has the disks that nodes report, and Live the Deployments.
 // Every entry of Known and Live counts as existing.
 type facts struct {
-	MapRead bool
 	Known   map[int]inventory.State
 	Records []reports.Record
 	Live    map[int]inventory.Workload
@@ -36,7 +35,7 @@ func (f facts) decide() []Decision {
 		rows[id] = inventory.OSD{Workload: rows[id].Workload, Ceph: state}
 	}
 	rows.AddDisks(f.Records...)
-	return Decide(rows, f.MapRead)
+	return Decide(rows)
 }
 
 // madeFor returns the record on a Deployment that was created for the disk with this UUID.
@@ -54,88 +53,88 @@ func TestDecide(t *testing.T) {
 	}{
 		{
 			name:  "found, known to Ceph, no Deployment",
-			facts: facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "new", "n1")}},
+			facts: facts{Known: up, Records: []reports.Record{disk(5, "new", "n1")}},
 			want:  Create,
 		},
 		{
 			name:  "runs",
-			facts: facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "new", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("new")}}},
+			facts: facts{Known: up, Records: []reports.Record{disk(5, "new", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("new")}}},
 			want:  Keep,
 		},
 		{
 			name:     "old disk still plugged in, nothing runs",
-			facts:    facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "old", "n1")}},
+			facts:    facts{Known: up, Records: []reports.Record{disk(5, "old", "n1")}},
 			want:     Ignore,
 			wantText: "old disk",
 		},
 		{
 			name:  "old disk beside the new one",
-			facts: facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "old", "n1"), disk(5, "new", "n1")}},
+			facts: facts{Known: up, Records: []reports.Record{disk(5, "old", "n1"), disk(5, "new", "n1")}},
 			want:  Create,
 		},
 		{
 			name:     "purged",
-			facts:    facts{MapRead: true, Known: map[int]inventory.State{}, Records: []reports.Record{disk(5, "new", "n1")}},
+			facts:    facts{Known: map[int]inventory.State{}, Records: []reports.Record{disk(5, "new", "n1")}},
 			want:     Ignore,
 			wantText: "no osd.5",
 		},
 		{
 			name:     "destroyed",
-			facts:    facts{MapRead: true, Known: map[int]inventory.State{5: {Destroyed: true}}, Records: []reports.Record{disk(5, "old", "n1")}},
+			facts:    facts{Known: map[int]inventory.State{5: {Destroyed: true}}, Records: []reports.Record{disk(5, "old", "n1")}},
 			want:     Ignore,
 			wantText: "destroyed",
 		},
 		{
 			name:     "destroyed, Deployment still there",
-			facts:    facts{MapRead: true, Known: map[int]inventory.State{5: {Destroyed: true}}, Records: []reports.Record{disk(5, "old", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("old")}}},
+			facts:    facts{Known: map[int]inventory.State{5: {Destroyed: true}}, Records: []reports.Record{disk(5, "old", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("old")}}},
 			want:     Keep,
 			wantText: "destroyed",
 		},
 		{
 			name:     "new disk under the id",
-			facts:    facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "new", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("old")}}},
+			facts:    facts{Known: up, Records: []reports.Record{disk(5, "new", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("old")}}},
 			want:     Rebuild,
 			wantText: "instead of old",
 		},
 		{
 			name:     "one disk seen by two nodes",
-			facts:    facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "new", "n1"), disk(5, "new", "n2")}},
+			facts:    facts{Known: up, Records: []reports.Record{disk(5, "new", "n1"), disk(5, "new", "n2")}},
 			want:     Conflict,
 			wantText: "n1 and n2",
 		},
 		{
 			name:     "claimed by another node while up",
-			facts:    facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "new", "n2")}, Live: onN1},
+			facts:    facts{Known: up, Records: []reports.Record{disk(5, "new", "n2")}, Live: onN1},
 			want:     Conflict,
 			wantText: "up on host n1",
 		},
 		{
 			name:  "moved to another node",
-			facts: facts{MapRead: true, Known: map[int]inventory.State{5: {UUID: "new"}}, Records: []reports.Record{disk(5, "new", "n2")}, Live: onN1},
+			facts: facts{Known: map[int]inventory.State{5: {UUID: "new"}}, Records: []reports.Record{disk(5, "new", "n2")}, Live: onN1},
 			want:  Keep,
 		},
 		{
 			name:     "has the do-not-reconcile label",
-			facts:    facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "new", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("old"), Skipped: true}}},
+			facts:    facts{Known: up, Records: []reports.Record{disk(5, "new", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("old"), Skipped: true}}},
 			want:     Leave,
 			wantText: "do-not-reconcile",
 		},
 		{
 			name:  "no record, runs",
-			facts: facts{MapRead: true, Known: up, Live: map[int]inventory.Workload{5: {Record: madeFor("new")}}},
+			facts: facts{Known: up, Live: map[int]inventory.Workload{5: {Record: madeFor("new")}}},
 			want:  Keep,
 		},
 		{
-			name:     "Ceph unreachable, runs",
+			name:     "no OSD map, runs",
 			facts:    facts{Records: []reports.Record{disk(5, "other", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("new")}}},
 			want:     Keep,
-			wantText: "unreachable",
+			wantText: "no osd.5",
 		},
 		{
-			name:     "Ceph unreachable, nothing runs",
+			name:     "no OSD map, nothing runs",
 			facts:    facts{Records: []reports.Record{disk(5, "new", "n1")}},
 			want:     Ignore,
-			wantText: "unreachable",
+			wantText: "no osd.5",
 		},
 	}
 	for _, c := range cases {
@@ -147,7 +146,7 @@ func TestDecide(t *testing.T) {
 }
 
 // In any state, an OSD only starts on or moves to a disk whose UUID matches the OSD map, and never
-// while Ceph is unreachable.
+// without an OSD map.
 func TestNothingStartsFromAnUnprovenDisk(t *testing.T) {
 	uuids := []string{"", "a", "b"} // "" means that the OSD map entry, the disk or the Deployment does not exist
 	for _, answered := range []bool{true, false} {
@@ -157,8 +156,8 @@ func TestNothingStartsFromAnUnprovenDisk(t *testing.T) {
 					for _, onN2 := range uuids {
 						for _, onDeployment := range uuids {
 							for _, skipped := range []bool{true, false} {
-								state := facts{MapRead: answered, Known: map[int]inventory.State{}, Live: map[int]inventory.Workload{}}
-								if inCeph != "" {
+								state := facts{Known: map[int]inventory.State{}, Live: map[int]inventory.Workload{}}
+								if answered && inCeph != "" {
 									state.Known[1] = inventory.State{UUID: inCeph, Destroyed: destroyed}
 								}
 								for i, u := range []string{onN1, onN2} {
@@ -220,7 +219,7 @@ func TestMovedDisks(t *testing.T) {
 			want:    Keep,
 		},
 	} {
-		got := facts{MapRead: true, Known: known, Records: c.records, Live: c.live}.decide()
+		got := facts{Known: known, Records: c.records, Live: c.live}.decide()
 		if len(got) != 1 || got[0].Action != c.want || !strings.Contains(got[0].Why, c.wantText) {
 			t.Errorf("%s: decisions = %+v, want %s with %q", c.name, got, c.want, c.wantText)
 		}

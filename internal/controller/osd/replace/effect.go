@@ -2,8 +2,8 @@ package replace
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -375,7 +375,7 @@ func prepareFailure(b *builder) {
 		// A volume removed by ceph-volume's rollback was recreated with a new uuid.
 		b.toSave.Record.DB = withRecreatedLV(b.toSave.Record.DB, report.DB)
 		b.toSave.Record.WAL = withRecreatedLV(b.toSave.Record.WAL, report.WAL)
-		if observe.IncompleteUUID(report) == b.UUID {
+		if observe.LeftIncomplete(report, b.UUID) {
 			attempt.Incomplete = b.UUID
 		}
 		if observe.ClaimedID(report, b.UUID) {
@@ -403,9 +403,7 @@ func handover(b *builder) {
 
 	// The osd controller rebuilds a Deployment whose recorded uuid differs from the OSD's, so the
 	// old record must be present.
-	if record, err := json.Marshal(b.toSave.Record); err == nil {
-		b.annotate(names.OSDRecordAnnotation, string(record))
-	}
+	b.annotate(names.OSDRecordAnnotation, wire.Encode(b.toSave.Record))
 
 	if report := b.observed.Replaced; report != nil && report.Reason == wire.SiblingChanged {
 		b.warnings = []string{b.VolumesText}
@@ -574,15 +572,9 @@ func withRecreatedLV(part *wire.Part, recreated *wire.LV) *wire.Part {
 
 // siblingsSuffix returns a message suffix that lists the OSD's siblings.
 func siblingsSuffix(set *plan.Set, id int) string {
-	if set == nil || len(set.Members) < 2 {
+	siblings := slices.DeleteFunc(set.IDsOr(id), func(member int) bool { return member == id })
+	if len(siblings) == 0 {
 		return ""
 	}
-
-	var list strings.Builder
-	for _, member := range set.Members {
-		if member.ID != id {
-			fmt.Fprintf(&list, ", osd.%d", member.ID)
-		}
-	}
-	return ", together with " + list.String()[2:]
+	return ", together with " + strings.Join(spec.OSDNames(siblings), ", ")
 }

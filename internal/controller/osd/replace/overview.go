@@ -95,7 +95,7 @@ func (*Overview) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller. A cluster without replacements costs two reads of
 // the cache.
 func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (OverviewState, error) {
-	observed := OverviewState{Now: kit.Now(ctx), Watches: map[string]*batchv1.Job{}, Hosts: map[string]string{}, BusyHosts: map[string]bool{}}
+	observed := OverviewState{Now: kit.Now(ctx), Hosts: map[string]string{}, BusyHosts: map[string]bool{}}
 	deployments, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return OverviewState{}, err
@@ -104,9 +104,7 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 	if err != nil {
 		return OverviewState{}, err
 	}
-	for i := range watches.Items {
-		observed.Watches[watches.Items[i].Name] = &watches.Items[i]
-	}
+	observed.Watches = kube.ByName(watches.Items)
 
 	swapHosts := hostsAwaitingSwap(cl, deployments.Items)
 	observed.AwaitsSwap = len(swapHosts) > 0

@@ -57,20 +57,15 @@ func isDevicePath(path string) bool { return strings.HasPrefix(path, "/dev/") &&
 
 // toSwappingClusters maps an object to the clusters of its namespace that have spec.storage.replaceSwappedDisks.
 func toSwappingClusters(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	return slices.DeleteFunc(kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, obj.GetNamespace()), func(key kit.Key) bool {
-		cl, _ := kube.Lookup[cephv1.CephCluster](ctx, cache, key) // a cluster that cannot be read is reconciled
-		return cl != nil && !cl.Spec.Storage.ReplaceSwappedDisks
-	})
+	swapping := func(cl *cephv1.CephCluster) bool { return cl.Spec.Storage.ReplaceSwappedDisks }
+	return kube.KeysWhere(ctx, cache, &cephv1.CephClusterList{}, obj.GetNamespace(), swapping)
 }
 
 // readinessChanged filters the updates of Deployments for those in which a pod has become ready or unready.
 func readinessChanged() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e ctrlevent.UpdateEvent) bool {
-		before := e.ObjectOld.(*appsv1.Deployment)
-		after := e.ObjectNew.(*appsv1.Deployment)
-
+	return kube.Updated(func(before, after *appsv1.Deployment) bool {
 		return before.Status.ReadyReplicas != after.Status.ReadyReplicas
-	}}
+	})
 }
 
 // swappedChanged filters the events of reports for those that concern the search for new disks.
@@ -179,8 +174,8 @@ func (o PolicyOSD) awaitsDisk() bool {
 	annotations := o.Deployment.Annotations
 	due := !o.Swap.Runs || slices.Contains(spec.Requests(annotations), spec.Replace)
 
-	saved, _ := plan.ParseSavedState(annotations[names.ReplacementStateAnnotation], o.ID) // The planner reports an unreadable state.
-	claimed := saved != nil && saved.Attempt != nil
+	saved, accepted := plan.ReadableState(o.Deployment, o.ID)
+	claimed := accepted && saved.Attempt != nil
 	inserted := o.Swap.Found != nil || o.Swap.Matched != "" || claimed || annotations[names.ReplacedAnnotation] != ""
 	return due && !inserted
 }

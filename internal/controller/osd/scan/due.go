@@ -26,9 +26,8 @@ func Starting(cl *cephv1.CephCluster, observed Observed) []selection.Node {
 			continue
 		}
 
-		report := observed.Reports[node.Name]
 		_, hash := requestFor(cl, observed, node)
-		if report.Request != hash || report.State != "completed" {
+		if !observed.Reports[node.Name].completes(hash) {
 			starting = append(starting, node)
 		}
 	}

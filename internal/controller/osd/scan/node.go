@@ -33,6 +33,8 @@ const (
 	nodeMissingDevices
 	// nodeUnavailable means that the node needs a device scan but cannot accept pods.
 	nodeUnavailable
+	// nodeReplacing takes the place of nodeBroken, nodeMissingDevices and nodeUnavailable while a disk of the node is being replaced.
+	nodeReplacing
 )
 
 // planNode adds to plan the creation or deletion of a node's prepare Job, if one is due. It returns the node's state and, unless
@@ -41,10 +43,10 @@ func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, pl
 	request, hash := requestFor(cl, observed, node)
 	report := observed.Reports[node.Name]
 	job := observed.Jobs[node.Name]
-	completed := report.Request == hash && report.State == "completed"
+	completed := report.completes(hash)
 	failed := report.Request == hash && report.State == "failed"
-	_, succeeded, ended := kube.JobEnd(job)
-	running := job != nil && !ended
+	_, succeeded, _ := kube.JobEnd(job)
+	running := kube.JobUnfinished(job)
 
 	// The order of the cases matters: after this switch, the node has a Job.
 	switch {

@@ -13,11 +13,10 @@ import (
 )
 
 // outcome groups the problems of unfinished nodes and PVCs by state.
-type outcome struct {
-	// These four groups correspond to the values of nodeState.
-	busy, broken, missingDevices, unavailable []cephv1.Problem
-	// replacing has the problems of nodes on which a disk is being replaced.
-	replacing []cephv1.Problem
+type outcome map[nodeState][]cephv1.Problem
+
+func (o outcome) add(state nodeState, problems ...cephv1.Problem) {
+	o[state] = append(o[state], problems...)
 }
 
 // Rescan returns the step that has all nodes scanned again. The annotation's new value follows from its present one, so the
@@ -61,31 +60,31 @@ func waitFor(reason string, severity cephv1.Severity, problems []cephv1.Problem)
 // missing, it uses spec.ReasonDeviceMissing or spec.ReasonNodeUnavailable, which signal that everything
 // else has been provisioned.
 func summarize(observed Observed, results outcome, plan *kit.Plan) {
-	missing := slices.Concat(results.missingDevices, results.unavailable)
-	inProgress := len(results.busy) > 0 || len(results.replacing) > 0
+	missing := slices.Concat(results[nodeMissingDevices], results[nodeUnavailable])
+	inProgress := len(results[nodeBusy]) > 0 || len(results[nodeReplacing]) > 0
 
 	// While anything runs, the provisioning as a whole still makes progress.
 	severity := cephv1.Blocked
-	if len(results.busy) > 0 {
+	if len(results[nodeBusy]) > 0 {
 		severity = cephv1.Waiting
 	}
 
 	// The order of the cases matters: the two reasons for missing devices and nodes apply only if nothing is broken or in progress.
 	switch {
-	case len(results.broken) > 0, len(missing) > 0 && inProgress:
-		wait := waitFor("StorageProblem", severity, slices.Concat(results.broken, missing, results.replacing))
-		if len(results.busy) > 0 {
-			wait.Others = append(wait.Others, waitFor(spec.ReasonPreparing, cephv1.Waiting, results.busy).Problems()...)
+	case len(results[nodeBroken]) > 0, len(missing) > 0 && inProgress:
+		wait := waitFor("StorageProblem", severity, slices.Concat(results[nodeBroken], missing, results[nodeReplacing]))
+		if len(results[nodeBusy]) > 0 {
+			wait.Others = append(wait.Others, waitFor(spec.ReasonPreparing, cephv1.Waiting, results[nodeBusy]).Problems()...)
 		}
 		plan.Await(wait)
-	case len(results.missingDevices) > 0:
+	case len(results[nodeMissingDevices]) > 0:
 		plan.Await(waitFor(spec.ReasonDeviceMissing, cephv1.Blocked, missing))
-	case len(results.unavailable) > 0:
+	case len(results[nodeUnavailable]) > 0:
 		plan.Await(waitFor(spec.ReasonNodeUnavailable, cephv1.Blocked, missing))
-	case len(results.replacing) > 0:
-		plan.Wait = waitFor("ReplacingDisks", severity, results.replacing)
-	case len(results.busy) > 0:
-		wait := waitFor(spec.ReasonPreparing, cephv1.Waiting, results.busy)
+	case len(results[nodeReplacing]) > 0:
+		plan.Wait = waitFor("ReplacingDisks", severity, results[nodeReplacing])
+	case len(results[nodeBusy]) > 0:
+		wait := waitFor(spec.ReasonPreparing, cephv1.Waiting, results[nodeBusy])
 		wait.For = 30 * time.Second
 		plan.Await(wait)
 	case len(observed.Resolved.Nodes)+len(observed.Sets.PVCs) == 0:

@@ -34,8 +34,6 @@ type Report struct {
 	// Request is the hash of the request that produced this report.
 	Request  string
 	Problems []string
-	// Name is the ConfigMap's name.
-	Name string
 	// Labels of the ConfigMap.
 	Labels map[string]string
 }
@@ -50,7 +48,7 @@ func ReadReport(cm *corev1.ConfigMap) Report {
 		Message string `json:"message"`
 	}
 
-	report := Report{Request: cm.Labels[names.RequestLabel], Name: cm.Name, Labels: cm.Labels}
+	report := Report{Request: cm.Labels[names.RequestLabel], Labels: cm.Labels}
 	if err := json.Unmarshal([]byte(cm.Data["status"]), &status); err != nil {
 		report.Message = "its report cannot be read: " + err.Error()
 		return report
@@ -89,11 +87,13 @@ func ReadReport(cm *corev1.ConfigMap) Report {
 	return report
 }
 
+// completes reports whether the scan for the request with this hash has completed.
+func (r Report) completes(hash string) bool { return r.Request == hash && r.State == "completed" }
+
 // Lingering describes a prepare Job that has reported a failure or a problem and has not ended, or
 // returns "". A pod cannot end while one of its reads waits for a disk.
 func (r Report) Lingering(job *batchv1.Job) string {
-	_, _, ended := kube.JobEnd(job)
-	if job == nil || ended || r.Request != job.Labels[names.RequestLabel] {
+	if !kube.JobUnfinished(job) || r.Request != job.Labels[names.RequestLabel] {
 		return ""
 	}
 

@@ -32,9 +32,7 @@ func Restarts(cl *cephv1.CephCluster, observed Observed, created int64) map[stri
 	for _, node := range observed.Resolved.Nodes {
 		job := observed.Jobs[node.Name]
 		report := observed.Reports[node.Name]
-		_, _, ended := kube.JobEnd(job)
-		running := job != nil && !ended
-		if running || lastRestart(observed, node) >= created {
+		if kube.JobUnfinished(job) || lastRestart(observed, node) >= created {
 			continue
 		}
 

@@ -110,43 +110,39 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 	// Plan each node, and sort its problem into a group. While a disk is being replaced, the node's problems count as part
 	// of the replacement, and not as a provisioning failure.
-	var results outcome
+	results := outcome{}
 	for _, node := range observed.Resolved.Nodes {
 		state, problem := planNode(cl, observed, node, &plan)
 		problem.Subject = "node/" + node.Name
 		replacing := osdsBeingReplaced(observed, node)
-		hasProblem := state == nodeBroken || state == nodeMissingDevices || state == nodeUnavailable
 		switch {
+		case state == nodeDone:
+			continue
 		case state == nodeBusy && replacing != "":
-			plan.Next = cmp.Or(plan.Next, 30*time.Second) // the replacement's condition reports the blocker
-		case state == nodeBusy:
-			results.busy = append(results.busy, problem)
-		case hasProblem && replacing != "":
+			plan.Next = cmp.Or(plan.Next, 30*time.Second)
+			continue // the replacement's condition reports the blocker
+		case replacing != "":
+			state = nodeReplacing
 			problem.Message = "while scanning for the new disk of " + replacing + ": " + problem.Message
-			results.replacing = append(results.replacing, problem)
-		case state == nodeBroken:
-			results.broken = append(results.broken, problem)
-		case state == nodeMissingDevices:
-			results.missingDevices = append(results.missingDevices, problem)
 		case state == nodeUnavailable:
 			problem.Message = "device scan postponed until the node accepts pods: " + problem.Message
-			results.unavailable = append(results.unavailable, problem)
 		}
+		results.add(state, problem)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(observed.Unscanned)) {
 		osds := osdsBeingReplaced(observed, selection.Node{Name: name})
-		results.broken = append(results.broken, cephv1.Problem{
+		results.add(nodeBroken, cephv1.Problem{
 			Subject: "node/" + name, Message: "it is not scanned for the new disk of " + osds + " as long as " + observed.Unscanned[name],
 		})
 	}
 	for _, problem := range observed.Resolved.Problems {
-		results.broken = append(results.broken, cephv1.Problem{
+		results.add(nodeBroken, cephv1.Problem{
 			Message: problem.String(), Remedy: advice.Do("correct this field of the CephCluster, or the node that it selects"),
 		})
 	}
 	if observed.WipeProblem != nil {
-		results.broken = append(results.broken, *observed.WipeProblem)
+		results.add(nodeBroken, *observed.WipeProblem)
 	}
 
 	// Add the OSDs on PVCs. Their actions are independent of those of the nodes.
@@ -157,9 +153,9 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	plan = kit.Join(plan, sets.Plan)
 
-	results.busy = append(results.busy, sets.Busy...)
-	results.broken = append(results.broken, sets.Broken...)
-	results.missingDevices = append(results.missingDevices, sets.Pending...)
+	results.add(nodeBusy, sets.Busy...)
+	results.add(nodeBroken, sets.Broken...)
+	results.add(nodeMissingDevices, sets.Pending...)
 	summarize(observed, results, &plan)
 	return plan
 }

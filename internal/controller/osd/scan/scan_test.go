@@ -159,47 +159,47 @@ func TestDeviceMissingReason(t *testing.T) {
 	}{
 		{
 			name:       "missing alone",
-			results:    outcome{missingDevices: onNode("n1", "no /dev/x")},
+			results:    outcome{nodeMissingDevices: onNode("n1", "no /dev/x")},
 			wantReason: spec.ReasonDeviceMissing,
 			wantParts:  []string{"n1: no /dev/x"},
 		},
 		{
 			name:       "another node is busy",
-			results:    outcome{missingDevices: onNode("n1", "no /dev/x"), busy: onNode("n2", "looking")},
+			results:    outcome{nodeMissingDevices: onNode("n1", "no /dev/x"), nodeBusy: onNode("n2", "looking")},
 			wantReason: "StorageProblem",
 			wantParts:  []string{"n1: no /dev/x", "n2: looking"},
 		},
 		{
 			name:       "another node has failed",
-			results:    outcome{missingDevices: onNode("n1", "no /dev/x"), broken: onNode("n2", "mkfs")},
+			results:    outcome{nodeMissingDevices: onNode("n1", "no /dev/x"), nodeBroken: onNode("n2", "mkfs")},
 			wantReason: "StorageProblem",
 			wantParts:  []string{"n1: no /dev/x", "n2: mkfs"},
 		},
 		{
 			name:       "another node's disk is replaced",
-			results:    outcome{missingDevices: onNode("n1", "no /dev/x"), replacing: onNode("n2", "osd.3")},
+			results:    outcome{nodeMissingDevices: onNode("n1", "no /dev/x"), nodeReplacing: onNode("n2", "osd.3")},
 			wantReason: "StorageProblem",
 			wantParts:  []string{"n1: no /dev/x", "n2: osd.3"},
 		},
 		{
 			name:       "a node is away",
-			results:    outcome{unavailable: onNode("n3", "cordoned")},
+			results:    outcome{nodeUnavailable: onNode("n3", "cordoned")},
 			wantReason: spec.ReasonNodeUnavailable,
 			wantParts:  []string{"n3: cordoned"},
 		},
 		{
 			name:       "a node is away, and a device missing",
-			results:    outcome{unavailable: onNode("n3", "cordoned"), missingDevices: onNode("n1", "no /dev/x")},
+			results:    outcome{nodeUnavailable: onNode("n3", "cordoned"), nodeMissingDevices: onNode("n1", "no /dev/x")},
 			wantReason: spec.ReasonDeviceMissing,
 			wantParts:  []string{"n1: no /dev/x", "n3: cordoned"},
 		},
 		{
 			name:       "a node is away, and another busy",
-			results:    outcome{unavailable: onNode("n3", "cordoned"), busy: onNode("n2", "looking")},
+			results:    outcome{nodeUnavailable: onNode("n3", "cordoned"), nodeBusy: onNode("n2", "looking")},
 			wantReason: "StorageProblem",
 			wantParts:  []string{"n3: cordoned", "n2: looking"},
 		},
-		{name: "busy alone", results: outcome{busy: onNode("n2", "looking")}, wantReason: "PreparingDisks", wantParts: []string{"n2"}},
+		{name: "busy alone", results: outcome{nodeBusy: onNode("n2", "looking")}, wantReason: "PreparingDisks", wantParts: []string{"n2"}},
 	} {
 		var p kit.Plan
 		summarize(Observed{}, c.results, &p)

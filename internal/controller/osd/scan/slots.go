@@ -1,7 +1,6 @@
 package scan
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/selection"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // Unscanned returns, by node name, why the spec leaves out a node on which a replacement waits for a disk.
@@ -29,17 +29,14 @@ func Unscanned(resolver *selection.Resolver, nodes []corev1.Node, slots map[stri
 // osdsBeingReplaced names the node's OSDs whose disks are being replaced, or returns "". Disk problems
 // during a replacement are not provisioning failures.
 func osdsBeingReplaced(observed Observed, node selection.Node) string {
-	var ids []string
-	for _, slot := range observed.Slots[node.Name] {
-		ids = append(ids, fmt.Sprintf("osd.%d", slot.OSD))
-	}
+	ids := IDs(observed.Slots[node.Name])
 
 	// The device scan that follows a replacement counts as part of it.
 	scanBelongsToReplacement := observed.Preparing[node.Host] || observed.Reports[node.Name].Labels[names.PendingReplacementsLabel] != ""
 	if len(ids) == 0 && scanBelongsToReplacement {
 		return "an OSD"
 	}
-	return strings.Join(ids, ", ")
+	return strings.Join(spec.OSDNames(ids), ", ")
 }
 
 // withoutPulledDisks filters the disks pulled for a replacement out of a list of missing devices.

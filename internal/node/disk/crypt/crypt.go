@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -144,13 +145,11 @@ func readDMDevice(dir string) (dmDevice, error) {
 	}
 
 	for sub, into := range map[string]*[]string{"slaves": &dm.slaves, "holders": &dm.holders} {
-		entries, err := os.ReadDir(filepath.Join(dir, sub))
+		names, err := inspect.EntryNames(filepath.Join(dir, sub))
 		if err != nil {
 			return dmDevice{}, err
 		}
-		for _, e := range entries {
-			*into = append(*into, e.Name())
-		}
+		*into = names
 	}
 	return dm, nil
 }

@@ -194,10 +194,7 @@ func (h Host) unlock(ctx context.Context, vol Volume) error {
 // acceptedKey returns the file of the first key that opens the device. It tries the current key, the next key, and then
 // the keys of later rotations. Those are needed after a restore from an old backup, whose Secret does not name them.
 func (h Host) acceptedKey(ctx context.Context, device string) (file string, err error) {
-	later, err := fs.Glob(os.DirFS(h.keyFile("")), wire.NextKey+"-*")
-	if err != nil {
-		return "", err
-	}
+	later, _ := fs.Glob(os.DirFS(h.keyFile("")), wire.NextKey+"-*") // the pattern is valid
 
 	for _, key := range append([]string{wire.CurrentKey, wire.NextKey}, later...) {
 		accepted, err := h.acceptsKey(ctx, device, key)

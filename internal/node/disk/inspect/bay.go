@@ -1,12 +1,9 @@
 package inspect
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 )
 
 // bayLink is the name prefix of the sysfs link from a SCSI device to its enclosure slot
@@ -78,10 +75,4 @@ func (n Node) slotDirsOf(name string) ([]string, error) {
 		slotDirs = append(slotDirs, slotDir)
 	}
 	return slotDirs, nil
-}
-
-// isAbsent reports whether an error from sysfs means that the entry is missing, is being removed, or is not supported by the
-// driver.
-func isAbsent(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENODEV) || errors.Is(err, syscall.ENXIO) || errors.Is(err, syscall.EINVAL)
 }

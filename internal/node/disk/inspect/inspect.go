@@ -70,6 +70,11 @@ func (r Result) Stalled() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(r.Unreadable)), func(err error) bool { return errors.Is(err, ErrStalled) })
 }
 
+// mustNotRead reports whether a device could hang, has no node to open, or has failed a read already.
+func (r Result) mustNotRead(dev *device.Device) bool {
+	return dev.Network || !dev.HasNode || r.Unreadable[dev.Name] != nil
+}
+
 // addStalled records the devices with these kernel names as unreadable because they hang.
 func (r Result) addStalled(names []string) {
 	for _, name := range names {
@@ -167,8 +172,7 @@ func (n Node) readLabels(ctx context.Context, result *Result) (unlabelled map[st
 
 		// An LV is identified later, by its tags or by addRawOSDsOnLVs. A multipath disk is read only through its multipath
 		// device, or its OSD would be found once for each path.
-		mustNotRead := dev.Network || !dev.HasNode || result.Unreadable[dev.Name] != nil
-		if mustNotRead || dev.Type == device.ROM || dev.Type == device.LVM || isMultipathMember(*dev, result.Devices) {
+		if result.mustNotRead(dev) || dev.Type == device.ROM || dev.Type == device.LVM || isMultipathMember(*dev, result.Devices) {
 			continue
 		}
 
@@ -289,8 +293,7 @@ func (n Node) addRawOSDsOnLVs(ctx context.Context, result *Result, lvs []volume.
 		// An LV with children may be one leg of a mirror, or the origin behind a cache. It could show the label of the LV
 		// that is built on it.
 		usedOtherwise := len(dev.Children) > 0 || len(dev.Mounts) > 0
-		mustNotRead := dev.Network || !dev.HasNode || result.Unreadable[dev.Name] != nil
-		if dev.Type != device.LVM || usedOtherwise || mustNotRead {
+		if dev.Type != device.LVM || usedOtherwise || result.mustNotRead(dev) {
 			continue
 		}
 
@@ -373,11 +376,7 @@ func (n Node) listDevices(ctx context.Context) ([]device.Device, error) {
 // major:minor, which rules out a stale node that now leads to another device.
 func (n Node) resolveDeviceNode(dev *device.Device) bool {
 	for _, path := range slices.Compact([]string{dev.Path, "/dev/" + dev.Name}) {
-		info, err := os.Stat(filepath.Join(n.Root, path))
-		if err != nil {
-			continue
-		}
-		if number, ok := BlockNumber(info); ok && number == dev.MajMin {
+		if IsNodeOf(filepath.Join(n.Root, path), dev.MajMin) {
 			dev.Path = path
 			return true
 		}

@@ -203,14 +203,9 @@ func (n Node) checkEndsReadable(ctx context.Context, path string, size int64) er
 
 // listHolders returns the kernel names of what is built on a device (LVM, RAID, dm-crypt).
 func (n Node) listHolders(name string) ([]string, error) {
-	entries, err := os.ReadDir(filepath.Join(n.Root, "sys/class/block", name, "holders"))
+	names, err := EntryNames(filepath.Join(n.Root, "sys/class/block", name, "holders"))
 	if err != nil {
 		return nil, fmt.Errorf("listing its holders: %w", err)
-	}
-
-	names := make([]string, 0, len(entries))
-	for _, e := range entries {
-		names = append(names, e.Name())
 	}
 	return names, nil
 }

@@ -61,11 +61,7 @@ func (n Node) devicesBelow(ctx context.Context, name string) ([]string, error) {
 			names = []string{filepath.Base(dir)}
 		}
 	default:
-		var slaves []fs.DirEntry
-		slaves, err = os.ReadDir(filepath.Join(dir, "slaves"))
-		for _, slave := range slaves {
-			names = append(names, slave.Name())
-		}
+		names, err = EntryNames(filepath.Join(dir, "slaves"))
 	}
 
 	// There is nothing below a device that has gone meanwhile or is not exposed to this node, or below a loop device whose

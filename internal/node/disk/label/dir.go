@@ -1,6 +1,7 @@
 package label
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -55,9 +56,7 @@ func writeFile(dir, name, content string) error {
 	defer func() { _ = os.Remove(tmp.Name()) }()
 
 	_, err = tmp.WriteString(content + "\n")
-	if closeErr := tmp.Close(); err == nil {
-		err = closeErr
-	}
+	err = errors.Join(err, tmp.Close())
 	if err == nil {
 		err = os.Rename(tmp.Name(), filepath.Join(dir, name))
 	}

@@ -56,6 +56,12 @@ type Label struct {
 // Data reports whether the label belongs to an OSD's main device.
 func (l Label) Data() bool { return l.Description == "main" }
 
+// Outgrown reports whether a device of deviceSize bytes has grown since it got a label with labelSize, which is 0 without a label.
+// BlueStore rounds the size in the label down to whole blocks, so a difference of less than one block is not growth.
+func Outgrown(labelSize, deviceSize uint64) bool {
+	return labelSize > 0 && deviceSize >= labelSize+Size
+}
+
 // Parse reads a label from the first Size bytes of a device.
 func Parse(block []byte) (Label, error) {
 	l, _, err := parse(block)

@@ -56,6 +56,12 @@ func (l LV) Full() string { return l.VG + "/" + l.Name }
 // OSDUUID returns the OSD that the volume is part of, "" for none.
 func (l LV) OSDUUID() string { return l.Tags["ceph.osd_fsid"] }
 
+// Cluster returns the fsid in the volume's tags. It is empty unless ceph-volume has tagged the volume.
+func (l LV) Cluster() string { return l.Tags["ceph.cluster_fsid"] }
+
+// OfOtherCluster reports whether the volume is tagged for another cluster than fsid.
+func (l LV) OfOtherCluster(fsid string) bool { return l.Cluster() != "" && l.Cluster() != fsid }
+
 // Tagged reports whether ceph-volume or a replacement has tagged the volume.
 func (l LV) Tagged() bool {
 	for tag := range l.Tags {
@@ -106,7 +112,7 @@ func Found(lvs []LV) []device.Found {
 		}
 
 		found = append(found, device.Found{
-			ID: lv.OSD(), UUID: lv.OSDUUID(), FSID: lv.Tags["ceph.cluster_fsid"], Role: role,
+			ID: lv.OSD(), UUID: lv.OSDUUID(), FSID: lv.Cluster(), Role: role,
 			Path: lv.Path, Mode: "lvm", Encrypted: lv.Tags["ceph.encrypted"] == "1", DeviceClass: class,
 			VG: lv.VG, LV: lv.Name, LVUUID: lv.UUID, LVSize: lv.Size, Devices: slices.Sorted(slices.Values(lv.Devices)),
 			Partitions: partitions,
@@ -145,6 +151,9 @@ type VG struct {
 	// PVs are the disks of the group. A missing disk is listed as "[unknown]".
 	PVs []string
 }
+
+// IsOnlyOn reports whether disk is the only disk of the group.
+func (g VG) IsOnlyOn(disk device.Device) bool { return len(g.PVs) == 1 && disk.Matches(g.PVs[0]) }
 
 // ParseLVs parses the output of lvs with LVsArgs. The rows of an LV with several segments are merged.
 func ParseLVs(out []byte) ([]LV, error) {

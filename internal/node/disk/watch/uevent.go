@@ -1,10 +1,11 @@
 package watch
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -97,10 +98,5 @@ func Subscribe(ctx context.Context, handle func(Uevent), closed func()) error {
 
 // aboutDisks reports whether a uevent concerns a block device.
 func aboutDisks(event []byte) bool {
-	for field := range bytes.SplitSeq(event, []byte{0}) {
-		if bytes.Equal(field, []byte("SUBSYSTEM=block")) {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(strings.Split(string(event), "\x00"), "SUBSYSTEM=block")
 }

@@ -8,17 +8,13 @@ package watch
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
@@ -98,17 +94,17 @@ func parseKnownDisks(known []string) (map[string]disk, error) {
 	disks := map[string]disk{}
 	for _, line := range known {
 		key, probed, _ := strings.Cut(line, "\t")
-		path, rest, ok := strings.Cut(key, " ")
-		i := strings.LastIndexByte(rest, ' ')
-		if !ok || i < 0 {
+		path, rest, _ := strings.Cut(key, " ")
+		serial, sizeText, ok := strings.CutLast(rest, " ")
+		if !ok {
 			return nil, fmt.Errorf("parsing the known disks: %q is not a path, serial and size", line)
 		}
 
-		size, err := strconv.ParseUint(rest[i+1:], 10, 64)
+		size, err := strconv.ParseUint(sizeText, 10, 64)
 		if err != nil {
 			return nil, fmt.Errorf("parsing the known disks: %q: %w", line, err)
 		}
-		disks[path] = disk{serial: rest[:i], size: size, probed: probed}
+		disks[path] = disk{serial: serial, size: size, probed: probed}
 	}
 	return disks, nil
 }
@@ -178,7 +174,7 @@ func (h Host) readDisk(dir, name string) (disk, bool, error) {
 	text := map[string]string{}
 	for _, file := range []string{"size", "dev"} {
 		content, err := os.ReadFile(filepath.Join(dir, file)) //nolint:gosec // a fixed file of a device that the kernel lists
-		if isBeingRemoved(err) {
+		if inspect.IsBeingRemoved(err) {
 			return disk{}, false, nil
 		}
 		if err != nil {
@@ -191,7 +187,7 @@ func (h Host) readDisk(dir, name string) (disk, bool, error) {
 	if err != nil {
 		return disk{}, false, fmt.Errorf("its size: %w", err)
 	}
-	if sectors == 0 || !h.hasDeviceNode("/dev/"+name, text["dev"]) {
+	if sectors == 0 || !inspect.IsNodeOf(filepath.Join(h.Root, "dev", name), text["dev"]) {
 		return disk{}, false, nil
 	}
 
@@ -212,21 +208,6 @@ func (h Host) readDisk(dir, name string) (disk, bool, error) {
 	return found, true, nil
 }
 
-// isBeingRemoved reports whether err means that the device is being removed.
-func isBeingRemoved(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) || errors.Is(err, unix.ENXIO)
-}
-
-// hasDeviceNode reports whether path is the device node with this major:minor. /sys also lists devices not
-// exposed to this node.
-func (h Host) hasDeviceNode(path, number string) bool {
-	var stat unix.Stat_t
-	if unix.Stat(filepath.Join(h.Root, path), &stat) != nil || stat.Mode&unix.S_IFMT != unix.S_IFBLK {
-		return false
-	}
-	return fmt.Sprintf("%d:%d", unix.Major(stat.Rdev), unix.Minor(stat.Rdev)) == number
-}
-
 // readSerial returns the serial in a disk's directory of sysfs, or "".
 func readSerial(dir string) (string, error) {
 	for _, f := range []string{"device/serial", "serial"} {
@@ -234,7 +215,7 @@ func readSerial(dir string) (string, error) {
 		if err == nil {
 			return strings.TrimSpace(string(b)), nil
 		}
-		if !isBeingRemoved(err) {
+		if !inspect.IsBeingRemoved(err) {
 			return "", fmt.Errorf("reading its serial: %w", err)
 		}
 	}

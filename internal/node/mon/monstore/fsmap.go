@@ -26,17 +26,10 @@ var le = binary.LittleEndian
 // The map also gets a higher epoch than any that the lost store had. An MDS numbers its writes by the epoch
 // in which it took its rank, and an OSD does not apply a write whose number is already in its PG log.
 func (m Mon) SetRanks(ctx context.Context) error {
-	unlock, err := lockDir(m.Dir)
-	if err != nil {
-		return err
-	}
-	defer unlock()
+	return m.withLock(func(tmp string) error { return m.rewriteFSMap(ctx, tmp) })
+}
 
-	tmp, err := os.MkdirTemp("", "mon-store")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(tmp) }()
+func (m Mon) rewriteFSMap(ctx context.Context, tmp string) error {
 	fsmapFile := filepath.Join(tmp, "fsmap")
 	versionFile := filepath.Join(tmp, "version")
 

@@ -57,35 +57,41 @@ func (m Mon) stampedDir(prefix string) string {
 	return filepath.Join(m.Dir, prefix+time.UnixMilli(m.Stamp).UTC().Format("-20060102-150405"))
 }
 
-// stage calls build to fill a new directory, and renames that to the "staged" directory once it is complete.
-// build also gets tmp, for files that must not outlive the pod.
-func (m Mon) stage(build func(dir, tmp string) error) error {
+// withLock calls work while it holds the lock on the mon's directory. tmp is for files that must not outlive the pod.
+func (m Mon) withLock(work func(tmp string) error) error {
 	unlock, err := lockDir(m.Dir)
 	if err != nil {
 		return err
 	}
 	defer unlock()
 
-	dir := filepath.Join(m.Dir, "staging")
 	tmp, err := os.MkdirTemp("", "mon-store")
 	if err != nil {
 		return err
 	}
-	defer func() {
-		_ = os.RemoveAll(tmp)
-		_ = os.RemoveAll(dir)
-	}()
+	defer func() { _ = os.RemoveAll(tmp) }()
 
-	// An interrupted attempt may have left either directory behind.
-	if err := errors.Join(os.RemoveAll(dir), os.RemoveAll(m.stampedDir("staged")), os.MkdirAll(filepath.Join(dir, storeDB), 0o700),
-		writeNewFile(filepath.Join(dir, "kv_backend"), strings.NewReader("rocksdb\n"))); err != nil {
-		return err
-	}
+	return work(tmp)
+}
 
-	if err := build(dir, tmp); err != nil {
-		return err
-	}
-	return m.rename(dir, m.stampedDir("staged"))
+// stage calls build to fill a new directory, and renames that to the "staged" directory once it is complete.
+// build also gets the tmp of withLock.
+func (m Mon) stage(build func(dir, tmp string) error) error {
+	return m.withLock(func(tmp string) error {
+		dir := filepath.Join(m.Dir, "staging")
+		defer func() { _ = os.RemoveAll(dir) }()
+
+		// An interrupted attempt may have left either directory behind.
+		if err := errors.Join(os.RemoveAll(dir), os.RemoveAll(m.stampedDir("staged")), os.MkdirAll(filepath.Join(dir, storeDB), 0o700),
+			writeNewFile(filepath.Join(dir, "kv_backend"), strings.NewReader("rocksdb\n"))); err != nil {
+			return err
+		}
+
+		if err := build(dir, tmp); err != nil {
+			return err
+		}
+		return m.rename(dir, m.stampedDir("staged"))
+	})
 }
 
 // Version returns the last Paxos version that the store has committed. It reads a staged copy, because opening a store

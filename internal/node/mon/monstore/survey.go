@@ -105,7 +105,7 @@ func describeStore(ctx context.Context, runner run.Runner, db string, store *wir
 
 // bootedOSDs returns the OSDs that may hold data according to the OSD map of an epoch: those that have booted and are
 // not destroyed. It overwrites scratchFile.
-func bootedOSDs(ctx context.Context, runner run.Runner, db string, epoch uint64, scratchFile string) (ids []int, _ error) {
+func bootedOSDs(ctx context.Context, runner run.Runner, db string, epoch uint64, scratchFile string) ([]int, error) {
 	if _, err := runner.Run(ctx, "ceph-kvstore-tool", "rocksdb", db, "get", "osdmap", fmt.Sprint("full_", epoch), "out", scratchFile); err != nil {
 		return nil, err
 	}
@@ -118,12 +118,7 @@ func bootedOSDs(ctx context.Context, runner run.Runner, db string, epoch uint64,
 	if err := json.Unmarshal(ceph.StandardJSON(out), &osdMap); err != nil {
 		return nil, fmt.Errorf("decoding its OSD map: %w", err)
 	}
-	for _, o := range osdMap.OSDs {
-		if o.UpFrom > 0 && !o.Destroyed() {
-			ids = append(ids, o.ID)
-		}
-	}
-	return ids, nil
+	return osdMap.IDsWhere(func(o osd.OSD) bool { return o.UpFrom > 0 && !o.Destroyed() }), nil
 }
 
 // monmapEntry is one mon in the output of monmaptool --print.

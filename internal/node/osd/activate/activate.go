@@ -150,8 +150,7 @@ func activateRaw(ctx context.Context, node Node, runner Runner, req Request, dat
 		return err
 	}
 
-	// BlueStore rounds the size in the label down to whole blocks, so a difference of less than one block is not growth.
-	if data.LabelSize > 0 && data.DeviceSize >= data.LabelSize+label.Size {
+	if label.Outgrown(data.LabelSize, data.DeviceSize) {
 		expandStore(ctx, runner, req)
 	}
 	return nil

@@ -71,7 +71,7 @@ func (g grower) grow(ctx context.Context, devices []device.Device, pieces []piec
 		}
 
 		size, labelSize := g.sizes(paths[part.role])
-		if labelSize > 0 && size >= labelSize+label.Size { // BlueStore rounds sizes down to whole blocks
+		if label.Outgrown(labelSize, size) {
 			storeIsShort = true
 		}
 	}

@@ -27,8 +27,6 @@ type Command struct {
 	NewGroups []device.Device
 	// OSDs is how many OSDs the command makes.
 	OSDs int
-	// Encrypted asks for dm-crypt.
-	Encrypted bool
 	// Raw is true for a single raw OSD on a whole device, which is created without ceph-volume.
 	// DeviceClass is that OSD's class, or "" to autodetect.
 	Raw         bool
@@ -141,9 +139,7 @@ func databaseMB(c wire.Config) uint64 {
 // without ceph-volume.
 func rawCommand(verdict choice.Verdict) Command {
 	args := []string{"raw", "prepare", "--bluestore", "--data", verdict.Device.Path}
-	if verdict.Config.DeviceClass != "" {
-		args = append(args, "--crush-device-class", verdict.Config.DeviceClass)
-	}
+	args = append(args, classArgs(verdict.Config)...)
 	return Command{Args: args, Devices: []string{verdict.Device.Path}, OSDs: 1, Raw: true, DeviceClass: verdict.Config.DeviceClass}
 }
 
@@ -155,13 +151,9 @@ func batchCommand(call []choice.Verdict, devices []device.Device, databasesOn ma
 	osds := perDevice * len(call)
 
 	args := []string{"lvm", "batch", "--prepare", "--bluestore", "--yes", "--no-systemd"}
-	if config.Encrypted {
-		args = append(args, "--dmcrypt")
-	}
+	args = append(args, encryptionArgs(config)...)
 	args = append(args, "--osds-per-device", strconv.Itoa(perDevice))
-	if config.DeviceClass != "" {
-		args = append(args, "--crush-device-class", config.DeviceClass)
-	}
+	args = append(args, classArgs(config)...)
 
 	metadataPath := ""
 	if config.MetadataDevice != "" {
@@ -179,12 +171,26 @@ func batchCommand(call []choice.Verdict, devices []device.Device, databasesOn ma
 		}
 	}
 
-	command := Command{Args: append(args, "--"), MetadataDevice: metadataPath, OSDs: osds, Encrypted: config.Encrypted}
+	command := Command{Args: append(args, "--"), MetadataDevice: metadataPath, OSDs: osds}
 	for _, verdict := range call {
 		command.Args = append(command.Args, volumeOrPath(verdict.Device))
 		command.Devices = append(command.Devices, verdict.Device.Path)
 	}
 	return command
+}
+
+func classArgs(config wire.Config) []string {
+	if config.DeviceClass == "" {
+		return nil
+	}
+	return []string{"--crush-device-class", config.DeviceClass}
+}
+
+func encryptionArgs(config wire.Config) []string {
+	if !config.Encrypted {
+		return nil
+	}
+	return []string{"--dmcrypt"}
 }
 
 // dbSlotsArgs returns the --block-db-slots argument. Without it ceph-volume assumes that this call
@@ -211,12 +217,8 @@ func lvmPrepareCommand(verdict choice.Verdict, devices []device.Device) Command 
 	config := verdict.Config
 
 	args := []string{"lvm", "prepare", "--bluestore", "--no-systemd"}
-	if config.Encrypted {
-		args = append(args, "--dmcrypt")
-	}
-	if config.DeviceClass != "" {
-		args = append(args, "--crush-device-class", config.DeviceClass)
-	}
+	args = append(args, encryptionArgs(config)...)
+	args = append(args, classArgs(config)...)
 	args = append(args, "--data", volumeOrPath(verdict.Device))
 
 	metadataPath := ""
@@ -225,7 +227,7 @@ func lvmPrepareCommand(verdict choice.Verdict, devices []device.Device) Command 
 		args = append(args, "--block.db", volumeOrPath(devices[i]))
 	}
 
-	return Command{Args: args, Devices: []string{verdict.Device.Path}, MetadataDevice: metadataPath, OSDs: 1, Encrypted: config.Encrypted}
+	return Command{Args: args, Devices: []string{verdict.Device.Path}, MetadataDevice: metadataPath, OSDs: 1}
 }
 
 // volumeOrPath returns the name by which ceph-volume takes a device: vg/lv for an LV, and the path for anything else.

@@ -25,7 +25,6 @@ type State string
 
 // The states in their order.
 const (
-	Starting      State = "starting"
 	Orchestrating State = "orchestrating"
 	Completed     State = "completed"
 	Failed        State = "failed"
@@ -242,20 +241,14 @@ func executeAll(ctx context.Context, node Node, preparer Preparer, commands []pr
 // metadata devices used by earlier commands.
 func execute(ctx context.Context, node Node, preparer Preparer, command prepare.Command, devices []device.Device, assigned map[string]bool) error {
 	named := strings.Join(command.Devices, ", ")
-	var release []func()
-	defer func() {
-		for _, free := range release {
-			free()
-		}
-	}()
 
 	for _, path := range append(slices.Clone(command.Devices), command.MetadataDevice) {
 		for _, d := range disksToHold(devices, path) {
-			free, err := node.Hold(ctx, d)
+			release, err := node.Hold(ctx, d)
 			if err != nil {
 				return fmt.Errorf("preparing %s: %w", named, err)
 			}
-			release = append(release, free)
+			defer release()
 		}
 	}
 

@@ -124,10 +124,8 @@ func holdsOnlyLeftovers(disk device.Device, all []device.Device, pending []wire.
 
 // mergeReservations returns the reservations of both maps. For a disk that is in both, preferred wins.
 func mergeReservations(preferred, more map[string]string) map[string]string {
-	if len(more) == 0 {
-		return preferred
-	}
-	all := maps.Clone(more)
+	all := map[string]string{}
+	maps.Copy(all, more)
 	maps.Copy(all, preferred)
 	return all
 }

@@ -92,7 +92,7 @@ func (m *Maker) groupOn(ctx context.Context, dev device.Device) (string, []volum
 	}
 
 	i := slices.IndexFunc(groups, func(g volume.VG) bool {
-		return strings.HasPrefix(g.Name, "ceph-") && len(g.PVs) == 1 && dev.Matches(g.PVs[0])
+		return strings.HasPrefix(g.Name, "ceph-") && g.IsOnlyOn(dev)
 	})
 	if i < 0 {
 		return "", nil, nil

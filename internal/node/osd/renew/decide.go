@@ -166,7 +166,6 @@ func checkRollbackSafe(req wire.Replace, lvs []volume.LV, live map[string]bool) 
 			continue
 		}
 
-		cluster := lv.Tags["ceph.cluster_fsid"]
 		owner := lv.OSDUUID()
 		ofEarlierAttempt := lv.Name == dataLV || lv.Tags[volume.RemadeTag] == req.OldUUID
 		expendable := owner == req.OldUUID || ofEarlierAttempt || isMetadataLV(req, lv)
@@ -175,8 +174,8 @@ func checkRollbackSafe(req wire.Replace, lvs []volume.LV, live map[string]bool) 
 
 		// An LV of another cluster or of a live OSD is refused even if its name makes it look expendable.
 		switch {
-		case cluster != "" && cluster != req.FSID:
-			return refuse(wire.VolumeExposed, "%s belongs to osd.%d of another cluster (%s); %s", lv.Full(), req.OSD, cluster, advice)
+		case lv.OfOtherCluster(req.FSID):
+			return refuse(wire.VolumeExposed, "%s belongs to osd.%d of another cluster (%s); %s", lv.Full(), req.OSD, lv.Cluster(), advice)
 		case live[owner]:
 			return refuse(wire.VolumeExposed, "%s is tagged for osd.%d, with the uuid of an OSD that Ceph has in its map (%s); %s", lv.Full(), req.OSD, owner, advice)
 		case !expendable:
@@ -186,20 +185,31 @@ func checkRollbackSafe(req wire.Replace, lvs []volume.LV, live map[string]bool) 
 	return nil
 }
 
+// findDisk returns the device at path. Unless serial is empty, the device must have it, because the disk behind the path may have
+// been swapped since it was matched.
+func (f facts) findDisk(path, serial string) (device.Device, error) {
+	i := device.Find(f.observed.Devices, path)
+	if i < 0 {
+		return device.Device{}, refuse(wire.DiskMissing, "this node has no %s", path)
+	}
+
+	disk := f.observed.Devices[i]
+	if serial != "" && disk.Serial != serial {
+		return device.Device{}, refuse(wire.WrongDisk, "%s has the serial %q, not %q", path, disk.Serial, serial)
+	}
+	return disk, nil
+}
+
 // planDataDisk checks that the disk is the requested one and holds nothing except this replacement's
 // data.
 func planDataDisk(req wire.Replace, state facts) (plan, error) {
-	i := device.Find(state.observed.Devices, req.Device)
-	if i < 0 {
-		return plan{}, refuse(wire.DiskMissing, "this node has no %s", req.Device)
+	disk, err := state.findDisk(req.Device, req.Serial)
+	if err != nil {
+		return plan{}, err
 	}
-	disk := state.observed.Devices[i]
 
-	// The serial number is checked again, because the disk behind the path may have been swapped since it was matched.
 	switch {
-	case req.Serial != "" && disk.Serial != req.Serial:
-		return plan{}, refuse(wire.WrongDisk, "%s has the serial %q, not %q", req.Device, disk.Serial, req.Serial)
-	case !isWholeDisk(disk, req):
+	case !disk.Type.IsAllowedDisk(req.AllowLoop):
 		return plan{}, refuse(wire.WrongDisk, "%s is of type %s, which is not a whole disk", req.Device, disk.Type)
 	case disk.Size < max(req.MinSize, device.MinSize):
 		return plan{}, refuse(wire.DiskTooSmall, "%s has %d bytes, %d are needed", req.Device, disk.Size, max(req.MinSize, device.MinSize))
@@ -228,7 +238,7 @@ func planDataDisk(req wire.Replace, state facts) (plan, error) {
 		return planned, err
 	}
 
-	err := planned.planRawDisk(req, state)
+	err = planned.planRawDisk(req, state)
 	return planned, err
 }
 
@@ -237,9 +247,9 @@ func reusesDataVG(req wire.Replace) bool {
 	return req.Data != nil
 }
 
-// isWholeDisk reports whether d is a disk, or a loop device if the request allows those.
-func isWholeDisk(d device.Device, req wire.Replace) bool {
-	return d.Type == device.Disk || (d.Type == device.Loop && req.AllowLoop)
+// isOccupied reports whether a disk is read-only, mounted or holds a part of an OSD.
+func isOccupied(d device.Device) bool {
+	return d.ReadOnly || len(d.Mounts) > 0 || len(d.OSDs) > 0
 }
 
 // erasable reports whether the request allows erasing the raw OSD with that uuid: any earlier attempt, and the destroyed
@@ -296,7 +306,7 @@ func (p *plan) planLVMDisk(req wire.Replace, state facts) error {
 	}
 
 	// The VG was found by name. It must be on this disk alone, or the new LV could end up on another disk.
-	if len(vg.PVs) != 1 || !p.disk.Matches(vg.PVs[0]) {
+	if !vg.IsOnlyOn(p.disk) {
 		return refuse(wire.DiskInUse, "the volume group %s is on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.Device)
 	}
 	p.vgExists = true
@@ -435,7 +445,7 @@ func (p *plan) planMissingVG(want wire.LV, state facts) error {
 	}
 
 	disk := state.observed.Devices[i]
-	if disk.Name == p.disk.Name || disk.ReadOnly || len(disk.Mounts) > 0 || len(disk.OSDs) > 0 {
+	if disk.Name == p.disk.Name || isOccupied(disk) {
 		return refuse(wire.DBMissing, "the volume group %s is gone, and its disk %s is not blank", want.VG, want.Device)
 	}
 	if err := checkBlank(want.Device, disk); err != nil {
@@ -486,24 +496,21 @@ func (p *plan) planNewMetadataDevice(req wire.Replace, state facts) error {
 		return refuse(wire.NodeUnreadable, "database and WAL were on different devices: only one can be replaced at a time")
 	}
 
-	i := device.Find(state.observed.Devices, req.DBDevice)
-	if i < 0 {
-		return refuse(wire.DiskMissing, "this node has no %s", req.DBDevice)
+	disk, err := state.findDisk(req.DBDevice, req.DBSerial)
+	if err != nil {
+		return err
 	}
-	disk := state.observed.Devices[i]
-	vg := volume.FindVG(state.vgs, req.DB.VG)
 
+	vg := volume.FindVG(state.vgs, req.DB.VG)
 	switch {
-	case req.DBSerial != "" && disk.Serial != req.DBSerial:
-		return refuse(wire.WrongDisk, "%s has the serial %q, not %q", req.DBDevice, disk.Serial, req.DBSerial)
-	case !isWholeDisk(disk, req) || disk.Name == p.disk.Name:
+	case !disk.Type.IsAllowedDisk(req.AllowLoop) || disk.Name == p.disk.Name:
 		return refuse(wire.WrongDisk, "%s is not a separate whole disk", req.DBDevice)
-	case vg != nil && (len(vg.PVs) != 1 || !disk.Matches(vg.PVs[0])):
+	case vg != nil && !vg.IsOnlyOn(disk):
 		return refuse(wire.DiskInUse, "the volume group %s is on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.DBDevice)
 	case vg != nil:
 		// A sibling or an earlier attempt has already created the VG on this disk, so the disk need not be blank.
 		return nil
-	case disk.ReadOnly || len(disk.Mounts) > 0 || len(disk.OSDs) > 0:
+	case isOccupied(disk):
 		return refuse(wire.DiskInUse, "%s is read-only, mounted or holds an OSD", req.DBDevice)
 	}
 	if err := checkBlank(req.DBDevice, disk); err != nil {

@@ -57,7 +57,7 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 			if slices.Contains(needed, disk) {
 				return fmt.Errorf("%s holds %s, a volume of osd.%d of another cluster (%s), which ceph-volume would destroy if it got the same id and failed: "+
 					"use another device, or remove that volume if it is no longer needed",
-					disk, lv.Full(), lv.OSD(), lv.Tags["ceph.cluster_fsid"])
+					disk, lv.Full(), lv.OSD(), lv.Cluster())
 			}
 			reject = append(reject, "^"+specialCharacters.ReplaceAllString(disk, ".")+"$")
 		}
@@ -84,7 +84,7 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 	if len(foreignLVs) > 0 {
 		return fmt.Errorf("%s is a volume of osd.%d of another cluster (%s) and cannot be hidden from ceph-volume, "+
 			"which would destroy it if it got the same id and failed: pull its disk temporarily, or remove the volume if it is no longer needed",
-			foreignLVs[0].Full(), foreignLVs[0].OSD(), foreignLVs[0].Tags["ceph.cluster_fsid"])
+			foreignLVs[0].Full(), foreignLVs[0].OSD(), foreignLVs[0].Cluster())
 	}
 
 	_, err = filtered.Run(ctx, "ceph-volume", args...)
@@ -99,7 +99,7 @@ var specialCharacters = regexp.MustCompile(`[^A-Za-z0-9/_-]`)
 func (s Shield) foreignLVs(lvs []volume.LV) []volume.LV {
 	var foreign []volume.LV
 	for _, lv := range lvs {
-		if cluster := lv.Tags["ceph.cluster_fsid"]; lv.OSD() >= 0 && cluster != "" && cluster != s.FSID {
+		if lv.OSD() >= 0 && lv.OfOtherCluster(s.FSID) {
 			foreign = append(foreign, lv)
 		}
 	}

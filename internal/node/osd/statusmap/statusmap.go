@@ -10,6 +10,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -82,10 +83,8 @@ func Map(target Target, report provision.Report) map[string]any {
 
 // labeledMap returns the status ConfigMap with its labels and the given data.
 func labeledMap(target Target, data map[string]any) map[string]any {
-	labels := map[string]any{"app": "rook-ceph-osd", "status": "provisioning", "node": target.Node}
-	for k, v := range target.Labels {
-		labels[k] = v
-	}
+	labels := map[string]string{"app": "rook-ceph-osd", "status": "provisioning", "node": target.Node}
+	maps.Copy(labels, target.Labels)
 
 	return map[string]any{
 		"apiVersion": "v1", "kind": "ConfigMap",

@@ -114,7 +114,7 @@ func (f *finder) groupByOldDisk(pending []wire.Pending) {
 	for _, osd := range sorted {
 		// The key is the best identity that was recorded for the old disk. An OSD without any forms a group of its own.
 		key := cmp.Or(osd.Old.ByPath, osd.Old.Place(), fmt.Sprintf("osd %d", osd.OSD))
-		if osd.Old.Serial != "" || osd.Old.WWN != "" {
+		if osd.Old.Identified() {
 			// Include the slot, because some disks share a serial.
 			key = osd.Old.Serial + " " + osd.Old.WWN + " " + osd.Old.ByPath
 		}
@@ -140,8 +140,7 @@ func (f *finder) indexWholeDisks() {
 
 // isWhole reports whether a device can be swapped: it is a whole disk that is present and can be opened.
 func isWhole(d device.Device) bool {
-	isDisk := d.Type == device.Disk || d.Type == device.Loop
-	return isDisk && d.HasNode && d.Size > 0 && !device.NotPluggable(d.Name)
+	return d.Type.IsWholeDisk() && d.HasNode && d.Size > 0 && !device.NotPluggable(d.Name)
 }
 
 // isKept reports whether disk i is the data disk of an OSD whose metadata device is being replaced.
@@ -259,7 +258,7 @@ func place(d device.Device) string { return device.Place(d.Enclosure, d.Bay) }
 
 // isAtPath reports whether d has the by-path link of the old disk.
 func (g *group) isAtPath(d device.Device) bool {
-	return g.old.ByPath != "" && slices.Contains(d.Links, g.old.ByPath)
+	return d.HasLink(g.old.ByPath)
 }
 
 // isInBay reports whether d is in the enclosure bay of the old disk.
@@ -498,7 +497,7 @@ func (f *finder) matchFor(osd wire.Pending, g *group) wire.Match {
 
 	// Rotational is valid if the old disk's identity or size was recorded. The size may be unknown
 	// for a disk shared by several OSDs.
-	rotationalKnown := g.old.Size > 0 || g.old.Serial != "" || g.old.WWN != ""
+	rotationalKnown := g.old.Size > 0 || g.old.Identified()
 	if rotationalKnown && g.old.Rotational != disk.Rotational {
 		kind := map[bool]string{true: "rotating", false: "solid-state"}
 		match.Warnings = append(match.Warnings, fmt.Sprintf("it is a %s disk, and the old one was %s", kind[disk.Rotational], kind[g.old.Rotational]))

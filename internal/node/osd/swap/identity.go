@@ -27,18 +27,12 @@ func (g *group) compareWithOld(disk device.Device) likeness {
 	}
 
 	old := g.old
+	if byIdentifiers := compareIdentifiers(old, disk); byIdentifiers != indistinguishable {
+		return byIdentifiers
+	}
+
 	switch {
-	// Differing WWNs are tested before the serial numbers, because some disks share a serial number.
-	case old.WWN != "" && disk.WWN != "" && old.WWN != disk.WWN:
-		return otherDisk
-	case old.Serial != "" && disk.Serial != "":
-		if old.Serial == disk.Serial {
-			return sameDisk
-		}
-		return otherDisk
-	case old.WWN != "" && disk.WWN != "":
-		return sameDisk
-	case old.ByID != "" && slices.Contains(disk.Links, old.ByID):
+	case disk.HasLink(old.ByID):
 		return sameDisk
 
 	// Without a common identifier, the disk can only be shown to be another one, never to be the same.
@@ -47,6 +41,25 @@ func (g *group) compareWithOld(disk device.Device) likeness {
 	case contentsOf(disk) != "" && !unreadable(disk):
 		// It holds other data, so it is neither the intact nor the wiped old disk.
 		return otherDisk
+	}
+	return indistinguishable
+}
+
+// compareIdentifiers compares a recorded disk with a device by WWN and serial number alone.
+func compareIdentifiers(recorded wire.Disk, disk device.Device) likeness {
+	haveWWNs := recorded.WWN != "" && disk.WWN != ""
+
+	switch {
+	// Differing WWNs are tested before the serial numbers, because some disks share a serial number.
+	case haveWWNs && recorded.WWN != disk.WWN:
+		return otherDisk
+	case recorded.Serial != "" && disk.Serial != "":
+		if recorded.Serial == disk.Serial {
+			return sameDisk
+		}
+		return otherDisk
+	case haveWWNs:
+		return sameDisk
 	}
 	return indistinguishable
 }
@@ -66,23 +79,17 @@ func (g *group) heldBy(d device.Device) bool {
 // its OSD, even while it is blank between two attempts.
 func (g *group) keeps(disk device.Device) bool {
 	return slices.ContainsFunc(g.members, func(member wire.Pending) bool {
-		kept := member.Keep
-		switch {
-		case !member.Metadata:
+		if !member.Metadata {
 			return false
-		case kept.Serial != "" && disk.Serial != "":
-			otherWWN := kept.WWN != "" && disk.WWN != "" && kept.WWN != disk.WWN
-			return kept.Serial == disk.Serial && !otherWWN
-		case kept.WWN != "" && disk.WWN != "":
-			return kept.WWN == disk.WWN
+		}
+		if byIdentifiers := compareIdentifiers(member.Keep, disk); byIdentifiers != indistinguishable {
+			return byIdentifiers == sameDisk
 		}
 
 		// Without a serial number or WWN to compare, any other sign is enough, because a wrong yes only keeps a disk from
 		// being used.
-		sameID := kept.ByID != "" && slices.Contains(disk.Links, kept.ByID)
-		samePath := kept.ByPath != "" && slices.Contains(disk.Links, kept.ByPath)
-		samePlace := kept.Place() != "" && kept.Place() == place(disk)
-		return sameID || samePath || samePlace
+		kept := group{old: member.Keep}
+		return disk.HasLink(member.Keep.ByID) || kept.isInSlot(disk)
 	})
 }
 

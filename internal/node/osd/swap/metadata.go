@@ -126,11 +126,10 @@ func (f *finder) matchMetadataDevices() {
 
 			// A problem revokes the match only if the old device is known to be gone. A device without a serial number or WWN may
 			// still be there, which the check before the destroy finds out.
-			identified := osd.MetadataDisk.Serial != "" || osd.MetadataDisk.WWN != ""
 			switch {
 			case problem == "":
 				f.successors[osd.OSD] = f.all[index]
-			case identified:
+			case osd.MetadataDisk.Identified():
 				g.candidates = append(g.candidates, g.disk)
 				g.disk = noDisk
 				g.ask("%s", problem)

@@ -39,7 +39,7 @@ func canBackLVs(d device.Device) bool {
 // member, or a path while multipathd is stopped.
 func (g *group) mayBeMember(dev device.Device, all []device.Device) bool {
 	hasMemberSignature := dev.FSType == device.MultipathSignature || strings.HasSuffix(dev.FSType, "_raid_member")
-	if g.old.Serial != "" || g.old.WWN != "" || !hasMemberSignature {
+	if g.old.Identified() || !hasMemberSignature {
 		return false
 	}
 

@@ -83,7 +83,7 @@ func (s occupantSearch) lookIntoSlot() wire.Swapped {
 	anyUsable := slices.ContainsFunc(g.candidates, func(i int) bool { return s.usable(s.all[i]) })
 
 	// Without a serial number, a disk that is not blank may be the old one, and merely unreadable.
-	anonymous := g.old.Serial == "" && g.old.WWN == ""
+	anonymous := !g.old.Identified()
 	if anonymous && !anyUsable {
 		g.candidates = nil
 		return wire.Swapped{}

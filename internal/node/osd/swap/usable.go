@@ -47,13 +47,15 @@ func (f *finder) obstacleOf(disk device.Device) obstacle {
 	inventory := inventoryOf(disk).Without(device.HasUnknownData)
 	rejected := inventory.Rejected
 
+	multipath, isPath := f.multipathOf(disk)
+
 	switch pv := wire.VolumeWithin(disk, f.all, f.volumes); {
 	case pv != "":
 		return obstacle{problem: "belongs to the PersistentVolume " + pv} // Such a disk can look blank, and be in use.
 	case disk.Type == device.Multipath:
 		return obstacle{problem: "is a multipath device", remedy: noMultipath}
-	case f.multipathOf(disk) != "":
-		return obstacle{problem: "is a path of " + f.multipathOf(disk), remedy: noMultipath}
+	case isPath:
+		return obstacle{problem: "is a path of " + multipath, remedy: noMultipath}
 	case unreadable(disk):
 		return obstacle{problem: "cannot be read: " + strings.Join(rejected, "; "), remedy: "check its cable, and unlock it if it is locked"}
 	case len(disk.OSDs) > 0:
@@ -147,17 +149,12 @@ func (f *finder) inUse(d device.Device) bool {
 	})
 }
 
-// multipathOf returns the multipath device that disk is a path of, or "".
-func (f *finder) multipathOf(disk device.Device) string {
-	for _, other := range f.all {
-		if other.Type == device.Multipath && slices.Contains(disk.Children, other.Name) {
-			return other.Path
-		}
+// multipathOf names the multipath device that disk is a path of.
+func (f *finder) multipathOf(disk device.Device) (name string, isPath bool) {
+	if multipath, found := device.MultipathOf(disk, f.all); found {
+		return multipath.Path, true
 	}
 
 	// udev also marks a path whose multipath device is not set up at the moment.
-	if disk.FSType == device.MultipathSignature {
-		return "a multipath device"
-	}
-	return ""
+	return "a multipath device", disk.FSType == device.MultipathSignature
 }

@@ -203,7 +203,6 @@ func (z zapper) findOwnLVs(ctx context.Context, wanted ...wire.LV) ([]volume.LV,
 
 		recreatedForOSD := lv.Tags[volume.RemadeTag] == req.UUID
 		hasRecordedUUID := want.UUID != "" && lv.UUID == want.UUID
-		cluster := lv.Tags["ceph.cluster_fsid"]
 		taggedWithID := lv.OSD() == req.OSD && lv.OSDUUID() != ""
 		identified := lv.OSDUUID() == req.UUID || hasRecordedUUID || recreatedForOSD
 
@@ -211,8 +210,8 @@ func (z zapper) findOwnLVs(ctx context.Context, wanted ...wire.LV) ([]volume.LV,
 		switch {
 		case want.UUID != "" && !hasRecordedUUID && !recreatedForOSD:
 			return nil, fmt.Errorf("%s has the uuid %s, the recorded one had %s: it is left alone", lv.Full(), lv.UUID, want.UUID)
-		case req.FSID != "" && cluster != "" && cluster != req.FSID:
-			return nil, fmt.Errorf("%s is tagged for cluster %s: it is left alone", lv.Full(), cluster)
+		case req.FSID != "" && lv.OfOtherCluster(req.FSID):
+			return nil, fmt.Errorf("%s is tagged for cluster %s: it is left alone", lv.Full(), lv.Cluster())
 		case recreatedForOSD && lv.OSDUUID() == "":
 			// A replacement has recreated this LV, and no OSD was ever made on it, so there is no uuid to look up in Ceph.
 			found = append(found, *lv)

@@ -255,13 +255,11 @@ func disksRecorded(req Request) *cephv1.Problem {
 // recreatable requires the database and WAL to be LVM volumes, the only kind the new OSD can
 // reuse. Otherwise it would silently put everything on its data disk.
 func recreatable(req Request) *cephv1.Problem {
-	for _, part := range []*wire.Part{req.Record.DB, req.Record.WAL} {
-		if part != nil && part.LV == "" {
-			remedy := advice.Do("move it to a volume first, with ceph-volume's subcommand lvm migrate").
-				Otherwise(req.instead("then remove the OSD, and let the new disk become another", "remove"))
-			return refuse("NotOnLVM", remedy,
-				"osd.%d has its database or WAL on %s, which is not an LVM volume, so the new OSD could not reuse it", req.ID, part.Path)
-		}
+	if part, found := req.Record.MetadataOffLVM(); found {
+		remedy := advice.Do("move it to a volume first, with ceph-volume's subcommand lvm migrate").
+			Otherwise(req.instead("then remove the OSD, and let the new disk become another", "remove"))
+		return refuse("NotOnLVM", remedy,
+			"osd.%d has its database or WAL on %s, which is not an LVM volume, so the new OSD could not reuse it", req.ID, part.Path)
 	}
 
 	// The database device may have failed before any node reported it. Ceph's metadata still shows that there was one.
@@ -311,13 +309,7 @@ func noForeignData(req Request) *cephv1.Problem {
 		describeDisk(*toPull), shorten(strings.Join(toPull.Beside, ", ")))
 }
 
-func osdNames(ids []int) string {
-	parts := make([]string, len(ids))
-	for i, id := range ids {
-		parts[i] = fmt.Sprintf("osd.%d", id)
-	}
-	return strings.Join(parts, ", ")
-}
+func osdNames(ids []int) string { return strings.Join(spec.OSDNames(ids), ", ") }
 
 // roomToDrain refuses an OSD that cannot be drained, unless it can be replaced in place.
 func roomToDrain(req Request) *cephv1.Problem {

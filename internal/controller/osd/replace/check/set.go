@@ -9,6 +9,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 // This file finds the OSDs that share a device, and checks that they can be replaced together. Package plan calls them a set.
@@ -45,14 +46,11 @@ func Set(req Request) *plan.Set {
 }
 
 // OthersOnDisk names the other OSDs that have any part on the data disk of the request's OSD.
-func OthersOnDisk(req Request) (names []string) {
+func OthersOnDisk(req Request) []string {
 	onDisk := func(o wire.OSD) bool {
 		return wire.SameDisk(o.Data, req.Record.Data) || o.HasMetadataOn(req.Record.Data)
 	}
-	for _, id := range sortedIDs(otherOSDs(req.ID, req.Others, onDisk)) {
-		names = append(names, fmt.Sprintf("osd.%d", id))
-	}
-	return names
+	return spec.OSDNames(sortedIDs(otherOSDs(req.ID, req.Others, onDisk)))
 }
 
 // osdsOnDataDisk returns the other OSDs that share the data disk of an OSD.
@@ -128,9 +126,9 @@ func sharedMetadataDevice(req Request) *cephv1.Problem {
 
 	// Pulling one device of a volume group would leave the group incomplete for the OSDs on its other devices.
 	inSameVGElsewhere := func(p *wire.Part) bool {
-		return p != nil && p.VG != "" && p.VG == device.VG && !wire.SameDevice(*p, *device)
+		return p.VG != "" && p.VG == device.VG && !wire.SameDevice(*p, *device)
 	}
-	onOtherDevices := otherOSDs(req.ID, req.Others, func(o wire.OSD) bool { return inSameVGElsewhere(o.DB) || inSameVGElsewhere(o.WAL) })
+	onOtherDevices := otherOSDs(req.ID, req.Others, func(o wire.OSD) bool { return slices.ContainsFunc(o.MetadataParts(), inSameVGElsewhere) })
 	if len(onOtherDevices) > 0 {
 		return refuse("MultipleDevices", nil, "the volume group %s spans several devices: the device of %s differs from that of osd.%d",
 			device.VG, osdNames(sortedIDs(onOtherDevices)), req.ID)

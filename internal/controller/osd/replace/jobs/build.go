@@ -81,10 +81,8 @@ func Zap(cl *cephv1.CephCluster, in Inputs, state plan.State) (*batchv1.Job, err
 // Prepare builds the Job that recreates the OSD on the claimed disk, or verifies it if it exists.
 // It fails if the database or WAL cannot be reused.
 func Prepare(cl *cephv1.CephCluster, in Inputs, state plan.State) (*batchv1.Job, error) {
-	for _, part := range state.Saved.Record.MetadataParts() {
-		if part.LV == "" {
-			return nil, fmt.Errorf("osd.%d had its database or WAL on %s, which is not an LVM volume: refusing to recreate the OSD without it", state.ID, part.Path)
-		}
+	if part, found := state.Saved.Record.MetadataOffLVM(); found {
+		return nil, fmt.Errorf("osd.%d had its database or WAL on %s, which is not an LVM volume: refusing to recreate the OSD without it", state.ID, part.Path)
 	}
 
 	req := in.replaceRequest(state)
@@ -186,18 +184,16 @@ func volumeGroupSiblings(saved plan.SavedState, others []wire.OSD) []wire.Siblin
 
 	record := saved.Record
 	groups := map[string]bool{}
-	for _, part := range []*wire.Part{record.DB, record.WAL} {
-		if volume := plan.LV(part); volume != nil {
-			groups[volume.VG] = true
-		}
+	for _, volume := range plan.LVsOf(record.DB, record.WAL) {
+		groups[volume.VG] = true
 	}
 
 	var siblings []wire.Sibling
 	for _, other := range others {
 		sibling := wire.Sibling{OSD: other.ID, UUID: other.UUID}
-		for _, part := range []*wire.Part{&other.Data, other.DB, other.WAL} {
-			if volume := plan.LV(part); volume != nil && groups[volume.VG] {
-				sibling.LVs = append(sibling.LVs, *volume)
+		for _, volume := range plan.LVsOf(&other.Data, other.DB, other.WAL) {
+			if groups[volume.VG] {
+				sibling.LVs = append(sibling.LVs, volume)
 			}
 		}
 		if other.ID != record.ID && len(sibling.LVs) > 0 {

@@ -60,19 +60,11 @@ func ChecksAttempt(job *batchv1.Job, attempt *plan.Attempt) bool {
 // Found holds the Jobs of one replacement; missing Jobs are nil.
 type Found struct {
 	Close, Prepare, Zap *batchv1.Job
-	// ScanRunning is true while the node's regular prepare Job, which writes the same report, is running.
-	ScanRunning bool
 }
 
-// Of selects one OSD's Jobs from a namespace's Jobs, keyed by name. node is the OSD's node, or ""
-// if unknown.
-func Of(all map[string]*batchv1.Job, id int, node string) Found {
-	found := Found{Close: all[spec.CloseName(id)], Prepare: all[spec.MakeName(id)], Zap: all[spec.ZapName(id)]}
-	if job := all[spec.JobName(node)]; job != nil && node != "" {
-		_, _, ended := kube.JobEnd(job)
-		found.ScanRunning = !ended
-	}
-	return found
+// Of selects one OSD's Jobs from a namespace's Jobs, keyed by name.
+func Of(all map[string]*batchv1.Job, id int) Found {
+	return Found{Close: all[spec.CloseName(id)], Prepare: all[spec.MakeName(id)], Zap: all[spec.ZapName(id)]}
 }
 
 // Status is the state of one Job of a replacement.

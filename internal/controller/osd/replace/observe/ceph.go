@@ -92,9 +92,9 @@ func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.Ce
 
 // readRoomForPurge sets NoRoom if the data that the purge of a destroyed OSD moves would not fit on the other OSDs.
 func (s *facts) readRoomForPurge(ctx context.Context, snapshot *view.View) {
-	model, why := snapshot.Capacity(ctx)
-	if why != "" {
-		s.NoRoom = "cannot read the free capacity from Ceph: " + why
+	model, err := snapshot.Capacity(ctx)
+	if err != nil {
+		s.NoRoom = "cannot read the free capacity from Ceph: " + err.Error()
 		return
 	}
 	s.NoRoom = messageOf(model.FitsBelowNearfull([]int{s.ID}))
@@ -182,17 +182,13 @@ func (s *facts) readStaleOption(ctx context.Context, cl *cephv1.CephCluster, sna
 // readDrain reads whether the drain of the OSD may start and, once the OSD is out, whether the drain is finished, would
 // overfill another OSD, or has stalled.
 func (s *facts) readDrain(ctx context.Context, snapshot *view.View) {
-	for _, osd := range snapshot.OSDMap.OSDs {
-		if osd.Up {
-			s.OSDsUp++
-		}
-	}
+	s.OSDsUp = len(snapshot.OSDMap.IDsWhere(func(osd cephosd.OSD) bool { return bool(osd.Up) }))
 
 	// The capacity decides whether the drain may start, so it is not read again once the drain is under way.
 	if s.In || s.Saved.Drain == nil {
-		model, why := snapshot.Capacity(ctx)
-		if why != "" {
-			s.QueueReason = "cannot read the free capacity from Ceph: " + why
+		model, err := snapshot.Capacity(ctx)
+		if err != nil {
+			s.QueueReason = "cannot read the free capacity from Ceph: " + err.Error()
 			return
 		}
 		s.readUsage(ctx, snapshot, model)
@@ -243,12 +239,7 @@ func (s *facts) readDrain(ctx context.Context, snapshot *view.View) {
 
 // shareOSDMap has one OSD fetch the latest OSD map for all. That OSD is in, so it is not the one whose disk may be failing.
 func shareOSDMap(ctx context.Context, snapshot *view.View) {
-	var serving []int
-	for _, osd := range snapshot.OSDMap.OSDs {
-		if osd.Up && osd.In {
-			serving = append(serving, osd.ID)
-		}
-	}
+	serving := snapshot.OSDMap.IDsWhere(func(osd cephosd.OSD) bool { return bool(osd.Up && osd.In) })
 	if len(serving) == 0 {
 		return
 	}

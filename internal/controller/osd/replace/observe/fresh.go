@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -19,7 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -42,21 +40,20 @@ func (s *facts) readNewRequest(ctx context.Context, live client.Reader, cl *ceph
 		record, hasRecord = snapshot.AnyRecord(s.ID, deployment, uuid, destroyedOrPurged)
 	}
 
-	model, readProblem := snapshot.Capacity(ctx)
-	if readProblem != "" {
-		s.Unchecked = readProblem
-		s.InitialProblem = readProblem
+	model, err := snapshot.Capacity(ctx)
+	if err != nil {
+		s.Unchecked = err.Error()
+		s.InitialProblem = err.Error()
 		return nil
 	}
 
-	s.Initial = newSavedState(snapshot, s.ID, record, model)
+	s.Initial = s.newSavedState(snapshot, record, model)
 	s.Initial.DiskSize = diskSize(snapshot, s.Initial)
 	if s.previous != nil {
 		// The OSD is replaced again before its new disk has held data, so the state from before the first replacement is kept.
-		replicas := s.Initial.Before.Replicas
 		s.Initial.Before = s.previous.Before
 		s.Initial.SlotLost = s.previous.SlotLost
-		s.Initial.Before.Replicas = replicas
+		s.Initial.Before.Replicas = s.Replicas
 	}
 
 	// Every operation needs the record. The node must exist too, except for a removal, and for an OSD on PVCs, which can be
@@ -136,10 +133,7 @@ func (s *facts) validate(
 	req.Exists = s.Exists
 	req.Destroyed = s.Destroyed
 
-	ids := []int{s.ID}
-	if s.Initial.Set != nil {
-		ids = s.Initial.Set.IDs()
-	}
+	ids := s.Initial.Set.IDsOr(s.ID)
 	s.readConsent(snapshot, ids)
 
 	// Ceph's metadata shows whether a record without a database is incomplete. An OSD that has no metadata has never run,
@@ -231,10 +225,7 @@ func (s *facts) limitPartialConsent(cl *cephv1.CephCluster, annotations map[stri
 
 // namesDisk reports whether the request of any of these OSDs names the disk to use.
 func namesDisk(snapshot *view.View, ids []int) bool {
-	return slices.ContainsFunc(ids, func(id int) bool {
-		deployment := snapshot.Deployments[id]
-		return deployment != nil && deployment.Annotations[names.ReplaceWithAnnotation] != ""
-	})
+	return snapshot.AnyDeployment(ids, func(d *appsv1.Deployment) bool { return d.Annotations[names.ReplaceWithAnnotation] != "" })
 }
 
 // refuseIfTooOld refuses a request that became valid after more than refusalTTL. By then the user would
@@ -257,46 +248,27 @@ func (s *facts) remedies() plan.Remedies {
 }
 
 // newSavedState builds the saved state from the OSD's current state.
-func newSavedState(snapshot *view.View, id int, record reports.Record, model capacity.Model) plan.SavedState {
-	osd, _ := snapshot.OSDMap.Find(id)
-	node, _ := model.Tree.OSD(id)
-	saved := plan.SavedState{
+func (s *facts) newSavedState(snapshot *view.View, record reports.Record, model capacity.Model) plan.SavedState {
+	node, _ := model.Tree.OSD(s.ID)
+	return plan.SavedState{
 		// Truncate so that requests within one second are ordered by id.
 		UUID: record.UUID, Record: record.OSD, Node: record.Node, Host: record.Host, Accepted: snapshot.Now.UTC().Truncate(time.Second),
 		Before: plan.Before{
-			In: bool(osd.In), Reweight: osd.Weight, CrushWeight: node.CrushWeight, Class: node.DeviceClass, Location: model.Tree.Location(id), Replicas: 1,
+			In: s.In, Reweight: s.Weight, CrushWeight: node.CrushWeight, Class: node.DeviceClass, Location: model.Tree.Location(s.ID),
+			Replicas: s.Replicas, Bytes: usageOf(model.Usage, s.ID).KB * 1024,
 		},
 	}
-
-	if deployment := snapshot.Deployments[id]; deployment != nil {
-		saved.Before.Replicas = ptr.Deref(deployment.Spec.Replicas, 1)
-	}
-	for _, usage := range model.Usage.Nodes {
-		if usage.ID == id {
-			saved.Before.Bytes = usage.KB * 1024
-		}
-	}
-	return saved
 }
 
 // diskSize returns the reported size in bytes of the disk to pull, or 0 if unknown.
 func diskSize(snapshot *view.View, saved plan.SavedState) uint64 {
-	report := snapshot.Reports[spec.StatusMap(saved.Node)]
 	toPull := saved.PartToPull()
-	if report == nil {
-		return 0
-	}
-	devices, err := reports.Devices(report)
-	if err != nil {
-		return 0
-	}
 
 	// A disk without a serial number is identified by its slot or its kernel name. But a reboot can give the name of a dead disk
 	// to another disk, and with that disk's size, the old disk would pass for a new one. So the name counts only if the same
 	// scan has found the OSD. That proves the name of the data disk, but not that of the metadata device.
 	foundOSD := slices.ContainsFunc(snapshot.OSDs.DisksOn(saved.Node), func(r reports.Record) bool { return r.UUID == saved.UUID })
-	pullsMetadata := saved.Set != nil && saved.Set.Kind == plan.OnMetadata
-	nameIsCurrent := foundOSD && !pullsMetadata
+	nameIsCurrent := foundOSD && !saved.ReplacesMetadataDevice()
 
 	// The slot may hold the new disk by now. So unless the scan has found the OSD, the slot is used only if the record lacks the
 	// disk's size, as it does for a volume.
@@ -309,8 +281,8 @@ func diskSize(snapshot *view.View, saved plan.SavedState) uint64 {
 		return nameIsCurrent && disk.Path == "/dev/"+toPull.Disk
 	}
 
-	for _, disk := range devices {
-		if disk.Type != device.Disk && disk.Type != device.Loop {
+	for _, disk := range snapshot.DevicesOn(saved.Node) {
+		if !disk.Type.IsWholeDisk() {
 			continue
 		}
 		sameSerial := toPull.Serial != "" && disk.Serial == toPull.Serial && disk.WWN == toPull.WWN
@@ -393,12 +365,10 @@ func requestOf(snapshot *view.View, id int, record reports.Record, deployment *a
 
 // whyCannotJoin returns why OSD id, which has the given Deployment, cannot join the set. It returns "" if the OSD can join or already has.
 func whyCannotJoin(set *plan.Set, id int, deployment *appsv1.Deployment) string {
-	saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], id)
-	joined := err == nil && saved != nil && set.Same(saved.Set)
-	if joined {
+	if saved, accepted := plan.ReadableState(deployment, id); accepted && set.Same(saved.Set) {
 		return ""
 	}
-	if why := view.JoinBlocker(deployment, saved, err); why != "" {
+	if why := view.JoinBlocker(deployment, id); why != "" {
 		return why
 	}
 

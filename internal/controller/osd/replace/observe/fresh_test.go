@@ -170,10 +170,10 @@ func TestTheRecord(t *testing.T) {
 		{ID: 5, Name: "osd.5", Type: "osd", CrushWeight: 0.75, DeviceClass: "hdd"},
 	}
 	snapshot := &view.View{Now: time.Unix(1790000000, 0)}
-	snapshot.OSDMap.OSDs = []cephosd.OSD{{ID: 5, UUID: "u5", In: true, Weight: 0.5}}
+	gathered := facts{ID: 5, In: true, Weight: 0.5, Replicas: 1}
 
 	var got map[string]any
-	if err := json.Unmarshal([]byte(newSavedState(snapshot, 5, record, model).Encode()), &got); err != nil {
+	if err := json.Unmarshal([]byte(gathered.newSavedState(snapshot, record, model).Encode()), &got); err != nil {
 		t.Fatal(err)
 	}
 

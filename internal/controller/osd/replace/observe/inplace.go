@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/budget"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -49,10 +51,7 @@ func (s *facts) readLiveness(ctx context.Context, cl *cephv1.CephCluster, snapsh
 // readKeys sets KeyInDoubt for the OSDs with these ids. It only chooses the advice, so a failed read can be ignored: the
 // budget asks again before any stop.
 func (s *facts) readKeys(ctx context.Context, snapshot *view.View, ids []int) {
-	anyEncrypted := slices.ContainsFunc(ids, func(id int) bool {
-		return snapshot.Deployments[id] != nil && snapshot.Deployments[id].Labels[spec.EncryptedLabel] == "true"
-	})
-	if !anyEncrypted {
+	if !snapshot.AnyDeployment(ids, func(d *appsv1.Deployment) bool { return d.Labels[spec.EncryptedLabel] == "true" }) {
 		return
 	}
 

@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -93,10 +92,14 @@ func (s *facts) readJobs(snapshot *view.View, deployment *appsv1.Deployment, obs
 
 	s.JobObstacle = cmp.Or(closing.Obstacle, zap.Obstacle, prepare.Obstacle)
 	s.HungPod = jobs.HungPod(snapshot.Pods, snapshot.Now, saved.Host)
+
+	scanJob := snapshot.Jobs[spec.JobName(saved.Node)]
+	s.NodeBusy = kube.JobUnfinished(scanJob)
+
 	statusMap := snapshot.Reports[spec.StatusMap(saved.Node)]
 	switch {
-	case observed.Jobs.ScanRunning && statusMap != nil:
-		s.JobTrouble = scan.ReadReport(statusMap).Lingering(snapshot.Jobs[spec.JobName(saved.Node)])
+	case s.NodeBusy && statusMap != nil:
+		s.JobTrouble = scan.ReadReport(statusMap).Lingering(scanJob)
 	case s.PrepareJob == plan.Running && report != nil && report.Result != wire.Done:
 		s.JobTrouble = "the node has reported: " + report.Message
 	}
@@ -147,7 +150,6 @@ func (s *facts) findNewOSD(snapshot *view.View, report *wire.Replaced, observed 
 	newlyAllocated := osd.New() && bool(osd.In) && osd.UpFrom == 0 && !s.NewOSDFound
 	s.ForeignUUID = isForeignUUID(s.UUID, *saved, snapshot.PodInputs.FSID, newlyAllocated) && !ClaimedID(report, s.UUID)
 
-	s.NodeBusy = observed.Jobs.ScanRunning
 	s.DiskWriter = snapshot.DiskWriters[saved.Host]
 
 	// If the Job has succeeded and its report has not arrived within ReportWait, another report has overwritten it. The Job is
@@ -177,19 +179,17 @@ func (s *facts) findNewDisk(snapshot *view.View, observed *Observed) {
 	// A report counts only if its scan knew of exactly the replacements that are pending now.
 	report := observed.JobInputs.Report
 	hash := reports.PendingHash(pending)
-	s.ScanPending = report == nil || observed.Jobs.ScanRunning || hash == "" || report.Labels[names.PendingReplacementsLabel] != hash
+	s.ScanPending = report == nil || s.NodeBusy || hash == "" || report.Labels[names.PendingReplacementsLabel] != hash
 	if s.ScanPending {
 		return
 	}
 
 	// The watch Job ends when the node's disks change. So only a running watch shows that the disks are still those of the report.
 	watch := snapshot.Jobs[spec.WatchName(saved.Node)]
-	_, _, ended := kube.JobEnd(watch)
-	s.ScanPending = watch == nil || ended || watch.Labels[names.PendingReplacementsLabel] != hash
+	s.ScanPending = !kube.JobUnfinished(watch) || watch.Labels[names.PendingReplacementsLabel] != hash
 
-	if devices, err := reports.Devices(report); err == nil {
-		s.Disks = wire.Identities(devices)
-	}
+	devices := snapshot.DevicesOn(saved.Node)
+	s.Disks = wire.Identities(devices)
 	s.SlotTakenBy = osdInSlot(snapshot, *saved)
 
 	swaps, err := reports.Swaps(report)
@@ -210,7 +210,7 @@ func (s *facts) findNewDisk(snapshot *view.View, observed *Observed) {
 	// The node's match is not trusted if it has the serial number of the old disk, unless its WWN differs. There are two
 	// exceptions: the user has named the disk, or the operator has made the request because the disk was swapped.
 	old := saved.PartToPull()
-	mayBeOldDisk := match.Serial != "" && match.Serial == old.Serial && !hasOtherWWN(report, match, old)
+	mayBeOldDisk := match.Serial != "" && match.Serial == old.Serial && !hasOtherWWN(devices, match, old)
 	oldSerialAllowed := slices.ContainsFunc(pending, func(p wire.Pending) bool {
 		concernsThisOSD := p.OSD == s.ID || (saved.Set != nil && saved.Set.Has(p.OSD, p.UUID))
 		return concernsThisOSD && (p.With != "" || p.Swapped)
@@ -221,9 +221,8 @@ func (s *facts) findNewDisk(snapshot *view.View, observed *Observed) {
 }
 
 // hasOtherWWN reports whether the node has a disk with the serial number of a match, but none with the old disk's WWN.
-func hasOtherWWN(report *corev1.ConfigMap, match wire.Match, old wire.Part) bool {
-	devices, _ := reports.Devices(report) // an unreadable list shows no other disk
-	devices = slices.DeleteFunc(devices, func(d wire.Device) bool { return d.Serial != match.Serial })
+func hasOtherWWN(devices []wire.Device, match wire.Match, old wire.Part) bool {
+	devices = slices.DeleteFunc(slices.Clone(devices), func(d wire.Device) bool { return d.Serial != match.Serial })
 	mayBeOld := func(d wire.Device) bool { return d.WWN == "" || d.WWN == old.WWN }
 	return old.WWN != "" && len(devices) > 0 && !slices.ContainsFunc(devices, mayBeOld)
 }
@@ -233,7 +232,7 @@ func osdInSlot(snapshot *view.View, saved plan.SavedState) string {
 	old := saved.PartToPull()
 	for _, record := range snapshot.OSDs.DisksOn(saved.Node) {
 		inSlot := old.ByPath != "" && record.Data.ByPath == old.ByPath
-		rebuiltHere := record.ID == saved.Record.ID || (saved.Set != nil && slices.Contains(saved.Set.IDs(), record.ID))
+		rebuiltHere := slices.Contains(saved.Set.IDsOr(saved.Record.ID), record.ID)
 		if inSlot && !rebuiltHere && inOSDMap(snapshot, record) {
 			return fmt.Sprintf("osd.%d", record.ID)
 		}
@@ -261,20 +260,22 @@ func reportOf(snapshot *view.View, id int, saved plan.SavedState) (_ *wire.Repla
 	return report, ""
 }
 
-// IncompleteUUID returns the uuid of an OSD that the node created but did not verify, or "none". A
+// sawUUID reports whether the attempt has ended with this uuid holding the id. report may be nil.
+func sawUUID(report *wire.Replaced, uuid string) bool {
+	return report != nil && report.SlotUUID != "" && report.SlotUUID == uuid
+}
+
+// LeftIncomplete reports whether the node has created the OSD with this uuid but did not verify it. A
 // device scan still finds such an OSD by its tags, although its mkfs may have been interrupted or
 // its encryption key may not survive a restart.
-func IncompleteUUID(report *wire.Replaced) string {
-	if report == nil || report.Result == wire.Done || report.Reason == wire.SiblingChanged || report.SlotUUID == "" {
-		return "none"
-	}
-	return report.SlotUUID
+func LeftIncomplete(report *wire.Replaced, uuid string) bool {
+	return sawUUID(report, uuid) && report.Result != wire.Done && report.Reason != wire.SiblingChanged
 }
 
 // ClaimedID reports whether the attempt itself claimed the id with this uuid, as opposed to finding
 // it claimed.
 func ClaimedID(report *wire.Replaced, uuid string) bool {
-	return report != nil && report.Result == wire.Failed && report.SlotUUID != "" && report.SlotUUID == uuid
+	return sawUUID(report, uuid) && report.Result == wire.Failed
 }
 
 // isForeignUUID reports whether the id may have been claimed outside this replacement.
@@ -295,7 +296,7 @@ func isForeignUUID(uuid string, saved plan.SavedState, fsid string, newlyAllocat
 // readVerification sets Verified and Incomplete from the node's report, or from what the attempt has saved of an earlier report.
 // It clears NewOSDFound for an incomplete OSD.
 func (s *facts) readVerification(report *wire.Replaced, attempt *plan.Attempt) {
-	reportedIncomplete := IncompleteUUID(report) == s.UUID
+	reportedIncomplete := LeftIncomplete(report, s.UUID)
 	savedIncomplete := attempt != nil && attempt.Incomplete == s.UUID
 	s.Incomplete = reportedIncomplete && attempt != nil && !savedIncomplete
 

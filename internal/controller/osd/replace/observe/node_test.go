@@ -232,7 +232,7 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 			t.Errorf("%s: NewOSDFound = %t, want %t", c.name, s.NewOSDFound, c.wantFound)
 		}
 
-		if got := IncompleteUUID(observed.Replaced) == "v5"; c.savedIncomplete == "" && got == c.wantFound {
+		if got := LeftIncomplete(observed.Replaced, "v5"); c.savedIncomplete == "" && got == c.wantFound {
 			t.Errorf("%s: the report calls the OSD incomplete: %t, want %t", c.name, got, !c.wantFound)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -69,24 +70,20 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, sn
 		kmsFailing: osdkey.KMSFailing(cl),
 	}
 	gathered.readDeployment(deployment)
+
+	// The OSD map is empty if Ceph has not answered.
 	osd, exists := snapshot.OSDMap.Find(id)
-	if gathered.CephAnswered {
-		gathered.Exists = exists
-		gathered.Destroyed = osd.Destroyed()
-		gathered.New = osd.New()
-		gathered.Up = bool(osd.Up)
-		gathered.In = bool(osd.In)
-		gathered.UUID = osd.UUID
-		gathered.Weight = osd.Weight
-	}
+	gathered.Exists = exists
+	gathered.Destroyed = osd.Destroyed()
+	gathered.New = osd.New()
+	gathered.Up = bool(osd.Up)
+	gathered.In = bool(osd.In)
+	gathered.UUID = osd.UUID
+	gathered.Weight = osd.Weight
 	gathered.detectRepeatedRequest(deployment)
 
 	observed := Observed{Deployment: deployment, Now: snapshot.Now, Recheck: snapshot.Recheck, UpFrom: osd.UpFrom}
-	node := ""
-	if gathered.Saved != nil {
-		node = gathered.Saved.Node
-	}
-	observed.Jobs = jobs.Of(snapshot.Jobs, id, node)
+	observed.Jobs = jobs.Of(snapshot.Jobs, id)
 	observed.JobInputs = jobs.Inputs{
 		Now:        snapshot.Now,
 		Cluster:    snapshot.PodInputs,
@@ -104,7 +101,7 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, sn
 
 	// If the node is gone, the cleanup ends without wiping its volumes. That cannot be taken back, so the Node is read
 	// live.
-	if gathered.onlyCleanupLeft() && !nodeReady(snapshot, gathered.Saved.Node) {
+	if gathered.onlyCleanupLeft() && !kube.NodeReady(snapshot.Nodes[gathered.Saved.Node]) {
 		nodeObject, err := kube.Lookup[corev1.Node](ctx, live, client.ObjectKey{Name: gathered.Saved.Node})
 		if err != nil {
 			return Observed{}, err
@@ -208,10 +205,7 @@ func (s *facts) readDeployment(deployment *appsv1.Deployment) {
 	s.DoNotReconcile = kube.Skipped(deployment)
 	s.Hold = kit.HoldDestruction(deployment)
 	s.RefusedText = deployment.Annotations[names.ReplaceRefusedAnnotation]
-	s.Replicas = 1
-	if deployment.Spec.Replicas != nil {
-		s.Replicas = *deployment.Spec.Replicas
-	}
+	s.Replicas = ptr.Deref(deployment.Spec.Replicas, 1)
 
 	saved, err := savedStateOf(deployment, s.ID)
 	if err != nil {
@@ -300,7 +294,7 @@ func whyStuck(pod *corev1.Pod, snapshot *view.View, deployment *appsv1.Deploymen
 			Message: fmt.Sprintf("pod %s has the OSD's label but does not belong to Deployment %s", pod.Name, deployment.Name),
 			Remedy:  advice.Do("delete that pod and whatever created it"),
 		}
-	case node != "" && !nodeReady(snapshot, node):
+	case node != "" && !kube.NodeReady(snapshot.Nodes[node]):
 		return &cephv1.Problem{
 			Message: "node " + node + " is unreachable, so the pod may still be running",
 			Remedy: advice.Do("switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back").
@@ -310,9 +304,4 @@ func whyStuck(pod *corev1.Pod, snapshot *view.View, deployment *appsv1.Deploymen
 		return &cephv1.Problem{Message: fmt.Sprintf("pod %s on node %s should have terminated", pod.Name, node), Remedy: spec.StalledRemedy}
 	}
 	return nil
-}
-
-func nodeReady(snapshot *view.View, name string) bool {
-	node := snapshot.Nodes[name]
-	return node != nil && kube.NodeReady(node)
 }

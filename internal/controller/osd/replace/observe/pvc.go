@@ -22,7 +22,7 @@ func (s *facts) readPVCs(snapshot *view.View, deployment *appsv1.Deployment, obs
 	old := s.Saved.Record
 	s.PVCs.Preserve = spec.Preserved(deployment)
 	s.PodProblem = diagnose.Deployment(deployment, snapshot.Pods)
-	if !old.Volumes.Portable && !nodeReady(snapshot, s.Saved.Node) {
+	if !old.Volumes.Portable && !kube.NodeReady(snapshot.Nodes[s.Saved.Node]) {
 		s.NodeProblem = "node " + s.Saved.Node + " is missing or not ready"
 	}
 

@@ -3,14 +3,12 @@ package observe
 import (
 	"cmp"
 	"context"
-	"errors"
 	"sort"
 
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
 
@@ -69,9 +67,9 @@ func (s *facts) readMinSize(ctx context.Context, snapshot *view.View) {
 // readFit reads Ceph's usage, and returns a function that reports whether the data of the OSDs in sharing would stay below the
 // nearfull ratio on a new disk of the given size in bytes.
 func readFit(ctx context.Context, snapshot *view.View, sharing []plan.SavedState) (func(size uint64) bool, error) {
-	model, why := snapshot.Capacity(ctx)
-	if why != "" {
-		return nil, errors.New(why)
+	model, err := snapshot.Capacity(ctx)
+	if err != nil {
+		return nil, err
 	}
 	df, err := status.New(snapshot.Cluster.Ceph).DF(ctx)
 	if err != nil {
@@ -132,9 +130,9 @@ func (s *facts) readWeightTrial(ctx context.Context, snapshot *view.View, weight
 		s.WeightProblem = err.Error()
 		return
 	}
-	model, why := snapshot.Capacity(ctx)
-	if why != "" {
-		s.WeightProblem = why
+	model, err := snapshot.Capacity(ctx)
+	if err != nil {
+		s.WeightProblem = err.Error()
 		return
 	}
 	s.DesiredWeight = s.Saved.NextWeight(size, model.WeightFactor(s.ID, df, own, remapped))
@@ -161,8 +159,8 @@ func savedStatesOnDevice(saved plan.SavedState, snapshot *view.View) []plan.Save
 		if member.ID == saved.Record.ID || deployment == nil {
 			continue
 		}
-		other, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], member.ID)
-		if err == nil && other != nil && saved.Set.Same(other.Set) { // otherwise it is abandoned or already replaced
+		other, accepted := plan.ReadableState(deployment, member.ID)
+		if accepted && saved.Set.Same(other.Set) { // otherwise it is abandoned or already replaced
 			all = append(all, *other)
 		}
 	}

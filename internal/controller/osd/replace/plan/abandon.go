@@ -20,10 +20,8 @@ func (s State) planAbandon(phase cephv1.OSDReplacementPhase) Action {
 		return s.do(DeletePrepareJob, phase, "deleting the Job of an attempt")
 	case s.CloseJob != NoJob:
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings")
-	case s.Replicas > 0:
-		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of a destroyed OSD")
-	case len(s.Pods) > 0:
-		return s.awaitPodsGone(phase)
+	case s.mayRun():
+		return s.stopOldOSD(phase, "stopping the Deployment of a destroyed OSD")
 
 	// An id that was replaced in place is still in, and its purge starts the drain for which there was no room. The
 	// purge of an id that is out moves data too, because it lowers the weight of the host.

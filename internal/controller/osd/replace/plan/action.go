@@ -68,6 +68,15 @@ func (s State) awaitPodsGone(phase cephv1.OSDReplacementPhase) Action {
 	return action
 }
 
+// stopOldOSD scales down the Deployment of an OSD that is destroyed or purged, and then waits for its pods. message describes
+// the first step.
+func (s State) stopOldOSD(phase cephv1.OSDReplacementPhase, message string) Action {
+	if s.Replicas > 0 {
+		return s.do(StopDestroyedOSD, phase, message)
+	}
+	return s.awaitPodsGone(phase)
+}
+
 // awaitBudget waits until the disruption budget lets the OSD stop. The budget knows the remedy, if there is one.
 func (s State) awaitBudget(phase cephv1.OSDReplacementPhase, message string) Action {
 	action := s.wait(phase, s.StopRefused.Reason, message+"; "+s.StopRefused.Message).poll(PollData)

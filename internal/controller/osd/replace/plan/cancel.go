@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"math"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
@@ -43,6 +41,3 @@ func (s State) planCancel() Action {
 func (s State) lacksCrushWeight() bool {
 	return s.Operation == spec.Remove && s.CrushWeight == 0 && s.Saved.Before.CrushWeight > 0
 }
-
-// sameWeight compares override weights. It allows for rounding, because Ceph stores them in steps of 1/65536.
-func sameWeight(a, b float64) bool { return math.Abs(a-b) < 1.0/32768 }

@@ -89,7 +89,7 @@ func (s State) planDestroy(phase cephv1.OSDReplacementPhase) Action {
 	//   - Close the dm-crypt mappings. With an open one, ceph-volume keeps the old key, which Ceph discards with the OSD.
 	//   - Confirm that the device is really lost, before its data is given up.
 	//   - Check the new disk, so that an unusable disk is refused while the old OSD still exists.
-	needsNodeCheck := s.hasMappingsToClose() || s.NeedsLostDevice() || s.ChecksNewDisk()
+	needsNodeCheck := s.Saved.NeedsCloseJob() || s.NeedsLostDevice() || s.ChecksNewDisk()
 	if needsNodeCheck && s.CloseJob != Succeeded {
 		return s.planCloseJob(phase)
 	}
@@ -107,6 +107,8 @@ func (s State) planDestroy(phase cephv1.OSDReplacementPhase) Action {
 
 // planCloseJob starts, awaits or repeats the close Job, until it has succeeded. planDestroy lists the tasks of that Job.
 func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
+	starting, running := s.describeCloseJob()
+
 	switch s.CloseJob {
 	case NoJob:
 		if s.NodeProblem != "" {
@@ -117,13 +119,7 @@ func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 			return s.block(phase, "NodeUnavailable", step+" on its node before it is destroyed: "+
 				s.NodeProblem, bringNodeBack.Otherwise(s.remedies().Cancel()))
 		}
-		if s.NeedsLostDevice() {
-			return s.do(StartCloseJob, phase, "verifying on the node that the device is lost")
-		}
-		if s.ChecksNewDisk() {
-			return s.do(StartCloseJob, phase, "checking on the node that the disk can take the OSD")
-		}
-		return s.do(StartCloseJob, phase, "closing the dm-crypt mappings on the node")
+		return s.do(StartCloseJob, phase, starting)
 
 	case Failed:
 		return s.awaitCloseRetry(phase).poll(PollNode)
@@ -138,13 +134,20 @@ func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 	}
 
 	// The Job is running. Callers do not get here once it has succeeded.
-	if s.NeedsLostDevice() {
-		return s.awaitJob(phase, "Closing", fmt.Sprintf("node %s is checking whether the device is lost (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
+	return s.awaitJob(phase, "Closing", running+" (Job "+spec.CloseName(s.ID)+")")
+}
+
+// describeCloseJob returns the messages for the start of the close Job and for the time in which it runs. They name its main task.
+func (s State) describeCloseJob() (starting, running string) {
+	node := "node " + s.Saved.Node
+
+	switch {
+	case s.NeedsLostDevice():
+		return "verifying on the node that the device is lost", node + " is checking whether the device is lost"
+	case s.ChecksNewDisk():
+		return "checking on the node that the disk can take the OSD", node + " is checking that the disk can take the OSD"
 	}
-	if s.ChecksNewDisk() {
-		return s.awaitJob(phase, "Closing", fmt.Sprintf("node %s is checking that the disk can take the OSD (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
-	}
-	return s.awaitJob(phase, "Closing", fmt.Sprintf("the dm-crypt mappings of the OSD are being closed on node %s (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
+	return "closing the dm-crypt mappings on the node", "the dm-crypt mappings of the OSD are being closed on " + node
 }
 
 // awaitCloseRetry returns the wait after the close Job has failed. The reason and the remedy depend on the task that the Job
@@ -156,7 +159,7 @@ func (s State) awaitCloseRetry(phase cephv1.OSDReplacementPhase) Action {
 	switch {
 	case s.NeedsLostDevice():
 		remedy := retry.Otherwise(s.remedies().Cancel())
-		if old := s.Saved.PartToPull(); old.Serial == "" && old.WWN == "" {
+		if !s.Saved.OldDisk().Identified() {
 			remedy = advice.Do("the old disk has no serial number, so any blank disk of its size may be it: use one of another size").And(remedy)
 		}
 		return s.block(phase, "DeviceNotLost",

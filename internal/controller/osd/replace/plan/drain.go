@@ -24,8 +24,7 @@ func (s State) planIntactOSD() Action {
 		// The policy controller requested this replacement because the OSD was dead. It withdraws the request, and the case
 		// above then cancels the replacement.
 		return s.wait(cephv1.OSDReplacementCancelling, "OSDRecovered", "the device may work again, so the operator withdraws its request")
-	case !s.InProgress || !s.DoNotReconcile:
-		// The label and the annotation keep the osd controller from updating the Deployment or starting the OSD again.
+	case !s.ownsDeployment():
 		return s.do(RestoreInProgress, draining, "restoring the replacement's label and annotation")
 	}
 

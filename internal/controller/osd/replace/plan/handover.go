@@ -34,10 +34,8 @@ func (s State) planRecreatedOSD() Action {
 		return s.awaitJob(phase, "Preparing", s.preparingText())
 
 	// The Deployment still describes the old disk, and must not run until the handover.
-	case s.Replicas > 0:
-		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of the old disk")
-	case len(s.Pods) > 0:
-		return s.awaitPodsGone(phase)
+	case s.mayRun():
+		return s.stopOldOSD(phase, "stopping the Deployment of the old disk")
 	case s.PrepareJob == Stale:
 		return s.do(DeletePrepareJob, phase, "deleting a Job that is outdated or cannot start")
 

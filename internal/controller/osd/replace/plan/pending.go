@@ -14,8 +14,8 @@ import (
 func PendingByNode(deployments map[int]*appsv1.Deployment) map[string][]wire.Pending {
 	pending := map[string][]wire.Pending{}
 	for id, deployment := range deployments {
-		saved, err := ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], id)
-		if err != nil || saved == nil {
+		saved, accepted := ReadableState(deployment, id)
+		if !accepted {
 			continue
 		}
 

@@ -22,7 +22,7 @@ type PVCs struct {
 	Preserve bool
 }
 
-func (s State) onPVCs() bool { return s.Saved != nil && s.Saved.Record.Volumes != nil }
+func (s State) onPVCs() bool { return s.Saved.Record.Volumes != nil }
 
 // awaitDeviceSet keeps an OSD from being destroyed while it could not be recreated.
 func (s State) awaitDeviceSet(phase cephv1.OSDReplacementPhase) (Action, bool) {
@@ -77,12 +77,10 @@ func (s State) planNewPVCs() Action {
 
 	switch {
 	// The Deployment still refers to the old PVCs, and must not run until the handover.
-	case !s.InProgress || !s.DoNotReconcile:
+	case !s.ownsDeployment():
 		return s.do(RestoreInProgress, phase, "restoring the replacement's label and annotation")
-	case s.Replicas > 0:
-		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of a destroyed OSD")
-	case len(s.Pods) > 0:
-		return s.awaitPodsGone(phase)
+	case s.mayRun():
+		return s.stopOldOSD(phase, "stopping the Deployment of a destroyed OSD")
 
 	// The user can give up a destroyed OSD instead of getting a new one.
 	case s.Destroyed && abandoned:

@@ -7,7 +7,10 @@ import (
 	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -172,6 +175,13 @@ func ParseSavedState(value string, id int) (*SavedState, error) {
 	return &saved, nil
 }
 
+// ReadableState returns the saved state on the Deployment of OSD id, and false if it is missing or cannot be parsed. Only the
+// planner reports the latter.
+func ReadableState(deployment *appsv1.Deployment, id int) (*SavedState, bool) {
+	saved, _ := ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], id)
+	return saved, saved != nil
+}
+
 // IsRawUnencrypted reports whether the new OSD is on a single disk without LVM, encryption or a metadata device.
 // castellan-node creates such OSDs itself, with a uuid that identifies the OSD they replace.
 func (saved SavedState) IsRawUnencrypted() bool {
@@ -215,7 +225,7 @@ func (saved SavedState) OldDisk() wire.Disk {
 	old.Size = part.Size
 	old.Rotational = part.Rotational
 
-	unidentifiedLV := part.LV != "" && part.Serial == "" && part.WWN == ""
+	unidentifiedLV := part.LV != "" && !old.Identified()
 	switch {
 	case saved.DiskSize > 0:
 		old.Size = saved.DiskSize
@@ -251,8 +261,13 @@ func (saved SavedState) Pending(namedDisk string) wire.Pending {
 
 // LVs returns the OSD's logical volumes, data first.
 func (saved SavedState) LVs() []wire.LV {
+	return LVsOf(&saved.Record.Data, saved.Record.DB, saved.Record.WAL)
+}
+
+// LVsOf returns the logical volumes of those parts that exist and are on LVM.
+func LVsOf(parts ...*wire.Part) []wire.LV {
 	var lvs []wire.LV
-	for _, part := range []*wire.Part{&saved.Record.Data, saved.Record.DB, saved.Record.WAL} {
+	for _, part := range parts {
 		if volume := LV(part); volume != nil {
 			lvs = append(lvs, *volume)
 		}
@@ -263,11 +278,10 @@ func (saved SavedState) LVs() []wire.LV {
 // LeftoverLVs returns the volumes that may remain on the node after the swap: database and WAL,
 // plus data if its disk stays or is shared.
 func (saved SavedState) LeftoverLVs() []wire.LV {
-	lvs := saved.LVs()
-	if saved.Set == nil && LV(&saved.Record.Data) != nil {
-		return lvs[1:] // The data volume comes first, and leaves the node with its disk.
+	if saved.Set == nil {
+		return LVsOf(saved.Record.DB, saved.Record.WAL) // The data volume leaves the node with its disk.
 	}
-	return lvs
+	return saved.LVs()
 }
 
 // LV returns the logical volume of a part, or nil if the part is not on LVM.

@@ -152,7 +152,7 @@ func (s State) prepareRemoval(phase cephv1.OSDReplacementPhase) (Action, bool) {
 // planPurge purges without destroying first, so that a removal can be cancelled until the end. Closing
 // dm-crypt mappings only frees the disk, so a lost node does not prevent it.
 func (s State) planPurge(phase cephv1.OSDReplacementPhase) Action {
-	if s.hasMappingsToClose() && s.NodeProblem == "" && s.CloseJob != Succeeded {
+	if s.Saved.NeedsCloseJob() && s.NodeProblem == "" && s.CloseJob != Succeeded {
 		return s.planCloseJob(phase)
 	}
 	return s.do(PurgeDrained, cephv1.OSDReplacementPurging, "purging the OSD from Ceph")
@@ -176,10 +176,8 @@ func (s State) planCleanup() Action {
 	// The old OSD has left the OSD map. Its options go first, because Ceph can give the id to a new OSD at any time.
 	case s.StaleOption != "":
 		return s.do(RemoveOption, phase, "removing the option "+s.StaleOption+", which the next OSD with this id would inherit")
-	case s.Replicas > 0:
-		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of an OSD that Ceph does not have")
-	case len(s.Pods) > 0:
-		return s.awaitPodsGone(phase)
+	case s.mayRun():
+		return s.stopOldOSD(phase, "stopping the Deployment of an OSD that Ceph does not have")
 	case s.CloseJob.deletable():
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings")
 	case s.EmptyBucket != "":

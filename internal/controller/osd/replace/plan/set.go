@@ -69,6 +69,14 @@ func (s *Set) IDs() []int {
 	return ids
 }
 
+// IDsOr returns the members' ids, or only id if s is nil, as it is for an OSD that is replaced alone.
+func (s *Set) IDsOr(id int) []int {
+	if s == nil {
+		return []int{id}
+	}
+	return s.IDs()
+}
+
 // Sibling is the observed state of another OSD in the set.
 type Sibling struct {
 	Member

@@ -302,13 +302,12 @@ type State struct {
 	WhyNotDead cephv1.Problem
 }
 
-// hasMappingsToClose reports whether the OSD's volumes have dm-crypt mappings that a Job must close.
-func (s State) hasMappingsToClose() bool { return s.Saved != nil && s.Saved.NeedsCloseJob() }
+// ownsDeployment reports whether the Deployment has the annotation and the label that keep the osd controller from updating it,
+// or from starting the OSD again.
+func (s State) ownsDeployment() bool { return s.InProgress && s.DoNotReconcile }
+
+// mayRun reports whether the Deployment has replicas, or any pod has the OSD's id.
+func (s State) mayRun() bool { return s.Replicas > 0 || len(s.Pods) > 0 }
 
 // leavesVolumes reports whether any of the OSD's volumes may remain on the node after the swap.
-func (s State) leavesVolumes() bool {
-	if s.Saved == nil {
-		return false
-	}
-	return len(s.Saved.LeftoverLVs()) > 0
-}
+func (s State) leavesVolumes() bool { return len(s.Saved.LeftoverLVs()) > 0 }

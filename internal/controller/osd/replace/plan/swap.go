@@ -22,12 +22,10 @@ func (s State) planDestroyedOSD() Action {
 		return s.planAbandon(cephv1.OSDReplacementAbandoning)
 
 	// Nothing may use the old disk any more when it is offered for the swap or overwritten.
-	case !s.InProgress || !s.DoNotReconcile:
+	case !s.ownsDeployment():
 		return s.do(RestoreInProgress, phase, "restoring the replacement's label and annotation")
-	case s.Replicas > 0:
-		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of a destroyed OSD")
-	case len(s.Pods) > 0:
-		return s.awaitPodsGone(phase)
+	case s.mayRun():
+		return s.stopOldOSD(phase, "stopping the Deployment of a destroyed OSD")
 	case s.CloseJob == Terminating:
 		return s.awaitJob(cephv1.OSDReplacementDestroying, "Closing", "the Job that closed dm-crypt mappings is being deleted")
 	case s.CloseJob != NoJob:
@@ -48,10 +46,8 @@ func (s State) planAbsentOSD() Action {
 		return s.planAbandon(cephv1.OSDReplacementAbandoning)
 
 	// Whatever the cause, the old OSD's pods and Jobs go first.
-	case s.Replicas > 0:
-		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of an OSD that Ceph does not have")
-	case len(s.Pods) > 0:
-		return s.awaitPodsGone(phase)
+	case s.mayRun():
+		return s.stopOldOSD(phase, "stopping the Deployment of an OSD that Ceph does not have")
 	case s.CloseJob == Terminating || s.PrepareJob == Terminating:
 		return s.awaitJob(phase, "Cleaning", "an earlier Job is being deleted")
 	case s.CloseJob != NoJob:
@@ -76,7 +72,7 @@ func (s State) planAbsentOSD() Action {
 	// Only the rollback remains. The loss is saved, so that the new OSD gets the old CRUSH weight back.
 	case !s.Saved.SlotLost:
 		return s.do(RecordIDLost, phase, s.leftoverText())
-	case !s.InProgress || !s.DoNotReconcile:
+	case !s.ownsDeployment():
 		return s.do(RestoreInProgress, phase, "restoring the replacement's label and annotation")
 	}
 

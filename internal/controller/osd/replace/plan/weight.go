@@ -33,7 +33,7 @@ type WeightTrial struct {
 
 // Covers reports whether the trial is that of a weight. t may be nil.
 func (t *WeightTrial) Covers(weight float64) bool {
-	return t != nil && sameCrushWeight(t.Weight, weight)
+	return t != nil && sameWeight(t.Weight, weight)
 }
 
 // NextWeight returns the weight of saved.Trial times factor for an OSD of size bytes, or 0 if the weight is to stay. The trials
@@ -77,8 +77,8 @@ func (saved SavedState) Weight(current float64, newSize int64) (float64, bool) {
 	}
 
 	// A destroyed OSD keeps its weight. Unless the id was lost, only the user can have changed the weight since.
-	changedByUser := !saved.SlotLost && !sameCrushWeight(current, oldWeight)
-	if changedByUser || want == 0 || sameCrushWeight(current, want) {
+	changedByUser := !saved.SlotLost && !sameWeight(current, oldWeight)
+	if changedByUser || want == 0 || sameWeight(current, want) {
 		return 0, false
 	}
 	return want, true
@@ -103,5 +103,5 @@ func (saved SavedState) size() int64 {
 // similarSize reports whether two sizes differ by at most sizeTolerance.
 func similarSize(a, b float64) bool { return math.Abs(a-b) <= sizeTolerance*math.Max(a, b) }
 
-// sameCrushWeight compares CRUSH weights. It allows for rounding, because Ceph stores them in steps of 1/65536.
-func sameCrushWeight(a, b float64) bool { return math.Abs(a-b) < 1.0/32768 }
+// sameWeight compares CRUSH weights or override weights. It allows for rounding, because Ceph stores them in steps of 1/65536.
+func sameWeight(a, b float64) bool { return math.Abs(a-b) < 1.0/32768 }

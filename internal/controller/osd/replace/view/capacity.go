@@ -21,33 +21,30 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
 
-// Capacity reads the CRUSH tree, rules and usage from Ceph, and adds what the operations in progress have saved. why is the
-// read error, or "".
-func (v *View) Capacity(ctx context.Context) (model capacity.Model, why string) {
+// Capacity reads the CRUSH tree, rules and usage from Ceph, and adds what the operations in progress have saved.
+func (v *View) Capacity(ctx context.Context) (model capacity.Model, err error) {
 	model.Map = v.OSDMap
 	model.Held = map[int]int64{}
 	model.Returning = map[int]bool{}
 
 	osds := cephosd.New(v.Cluster.Ceph)
-	var err error
 	model.Tree, err = osds.Tree(ctx)
 	if err != nil {
-		return model, err.Error()
+		return model, err
 	}
 	model.Usage, err = osds.DF(ctx)
 	if err != nil {
-		return model, err.Error()
+		return model, err
 	}
 	model.Rules, err = crush.New(v.Cluster.Ceph).Rules(ctx)
 	if err != nil {
-		return model, err.Error()
+		return model, err
 	}
 
 	// Ceph reports no usage for an OSD that is out, so Held gets the amount that was saved before its drain. Returning marks
 	// the OSDs that are being replaced or migrated, because they will take data again.
 	for id, deployment := range v.Deployments {
-		saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], id)
-		accepted := err == nil && saved != nil
+		saved, accepted := plan.ReadableState(deployment, id)
 		osd, exists := v.OSDMap.Find(id)
 		markedOut := exists && !bool(osd.In)
 		if accepted && saved.Drain != nil && markedOut && osd.UUID == saved.UUID {
@@ -60,18 +57,13 @@ func (v *View) Capacity(ctx context.Context) (model capacity.Model, why string) 
 	}
 
 	model.MissingKiB = v.missingKiB(ctx, model)
-	return model, ""
+	return model, nil
 }
 
 // missingKiB estimates the size of the copies that PGs lack while OSDs are down and in, for capacity.Model.MissingKiB. It returns
 // nil if no OSD is down and in, and also in doubt, which makes the estimates stricter.
 func (v *View) missingKiB(ctx context.Context, model capacity.Model) *int64 {
-	var down []int
-	for _, osd := range v.OSDMap.OSDs {
-		if osd.In && !osd.Up {
-			down = append(down, osd.ID)
-		}
-	}
+	down := v.OSDMap.IDsWhere(func(osd cephosd.OSD) bool { return bool(osd.In && !osd.Up) })
 	if len(down) == 0 || v.whyStopsUnreported(ctx, down) != "" {
 		return nil
 	}
@@ -204,10 +196,7 @@ func (v *View) Ahead(id int, mine *plan.SavedState) []int {
 	}
 
 	slices.SortFunc(ahead, func(a, b queued) int {
-		if c := a.acceptedAt.Compare(b.acceptedAt); c != 0 {
-			return c
-		}
-		return a.id - b.id
+		return cmp.Or(a.acceptedAt.Compare(b.acceptedAt), a.id-b.id)
 	})
 
 	ids := make([]int, len(ahead))

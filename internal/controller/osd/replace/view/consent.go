@@ -62,8 +62,8 @@ func (v *View) usesConsent(id int) (uses, stopped bool) {
 	}
 
 	// A request counts before it is accepted, or two requests made together would each find the consent free.
-	saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], id)
-	if err != nil || saved == nil {
+	saved, accepted := plan.ReadableState(deployment, id)
+	if !accepted {
 		awaitsAcceptance := deployment.Annotations[names.ReplaceRefusedAnnotation] == "" && !kube.Skipped(deployment)
 		return awaitsAcceptance, false
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
+
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
@@ -97,7 +99,7 @@ func (v *View) judgePGs(pgs []pg.PG, total int, ids []int) (answer plan.Answer, 
 		}
 	}
 
-	erased := slices.ContainsFunc(ids, func(id int) bool { return v.Deployments[id] != nil && spec.OnSameDisk(v.Deployments[id].Annotations) })
+	erased := v.AnyDeployment(ids, func(d *appsv1.Deployment) bool { return spec.OnSameDisk(d.Annotations) })
 	answer, why = dataElsewhere(osdMap, pgs, total, ids, erased)
 	if answer != plan.Safe && len(unready) > 0 {
 		why += ", counting " + kit.Few(unready) + " as down for lack of a ready pod"

@@ -172,8 +172,8 @@ func (f Failure) excused() Failure {
 
 // failureOfStopped completes the failure of an OSD that is scaled to 0. Without a pod, nothing tries its disk.
 func (v *View) failureOfStopped(failure Failure, id int, diskGone bool) Failure {
-	saved, _ := plan.ParseSavedState(v.Deployments[id].Annotations[names.ReplacementStateAnnotation], id) // the planner reports an unreadable one
-	stoppedHere := saved != nil && saved.Before.Replicas > 0
+	saved, accepted := plan.ReadableState(v.Deployments[id], id)
+	stoppedHere := accepted && saved.Before.Replicas > 0
 
 	// The replacement has removed the pod that showed the failure, so the verdict that it saved before the stop still holds.
 	switch {

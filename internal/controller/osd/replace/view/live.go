@@ -20,13 +20,9 @@ import (
 // pods of the OSD and its siblings, the OSD's Jobs, and its Node with that node's scan Job and report.
 func (v *View) refreshReplacement(ctx context.Context, live client.Reader, saved *plan.SavedState) error {
 	id := saved.Record.ID
-	ids := []int{saved.Record.ID}
-	if saved.Set != nil {
-		ids = saved.Set.IDs()
-	}
 	keyOf := func(name string) client.ObjectKey { return client.ObjectKey{Namespace: v.Namespace, Name: name} }
 
-	for _, member := range ids {
+	for _, member := range saved.Set.IDsOr(id) {
 		if err := refresh(ctx, live, keyOf(spec.Name(member)), v.Deployments, member); err != nil {
 			return err
 		}

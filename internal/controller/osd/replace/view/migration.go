@@ -4,10 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/selection"
@@ -27,11 +24,7 @@ func (v *View) NeedsEncryption(cl *cephv1.CephCluster, record reports.Record) bo
 
 	// Resolving the spec visits every node, so it is done once for all OSDs.
 	if v.selected == nil {
-		var nodes []corev1.Node
-		for _, node := range v.Nodes {
-			nodes = append(nodes, *node)
-		}
-		v.resolver = selection.NewResolver(&cl.Spec, nodes, v.Settings.HostnameLabel)
+		v.resolver = selection.NewResolver(&cl.Spec, v.NodeList(), v.Settings.HostnameLabel)
 		v.selected = map[string]string{}
 		for _, node := range v.resolver.Nodes().Nodes {
 			v.selected[node.Name] = node.Host
@@ -57,15 +50,9 @@ func (v *View) RebuildBlocker(record reports.Record) string {
 		return "" // it gets new PVCs
 	}
 
-	var devices []wire.Device
-	if cm := v.Reports[spec.StatusMap(record.Node)]; cm != nil {
-		devices, _ = reports.Devices(cm) // an unreadable list has no whole disk
-	}
-	onWholeDisk := slices.ContainsFunc(devices, func(d wire.Device) bool {
+	onWholeDisk := slices.ContainsFunc(v.DevicesOn(record.Node), func(d wire.Device) bool {
 		sameDevice := d.Path == "/dev/"+record.Data.Disk && d.Serial == record.Data.Serial && d.Size >= record.Data.Size
-		allowedLoop := d.Type == device.Loop && v.Settings.AllowLoopDevices
-		allowedType := d.Type == device.Disk || allowedLoop
-		return sameDevice && allowedType
+		return sameDevice && d.Type.IsAllowedDisk(v.Settings.AllowLoopDevices)
 	})
 
 	// If the node still has a volume of an earlier OSD with this id, it refuses to run ceph-volume, whose rollback destroys every
@@ -77,8 +64,7 @@ func (v *View) RebuildBlocker(record reports.Record) string {
 	reported := slices.ContainsFunc(v.OSDs[record.ID].Disks, func(o reports.Record) bool { return o.UUID == record.UUID })
 	encryptedOrSplit := record.Encrypted || record.DB != nil || record.WAL != nil
 	byCephVolume := strings.HasPrefix(record.Data.VG, "ceph-") && strings.HasPrefix(record.Data.LV, "osd-block-") && record.Data.LVUUID != ""
-	dbOffLVM := record.DB != nil && record.DB.LV == ""
-	walOffLVM := record.WAL != nil && record.WAL.LV == ""
+	_, metadataOffLVM := record.MetadataOffLVM()
 
 	switch {
 	case hasEarlierLV:
@@ -93,7 +79,7 @@ func (v *View) RebuildBlocker(record reports.Record) string {
 		return "it is a raw OSD with encryption or a metadata device"
 	case record.Mode != "raw" && !byCephVolume:
 		return "its logical volume was not created by ceph-volume"
-	case dbOffLVM || walOffLVM:
+	case metadataOffLVM:
 		return "its database or WAL is not on a logical volume"
 	}
 	return ""

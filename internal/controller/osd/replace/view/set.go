@@ -39,8 +39,8 @@ func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
 	scaledDown := ptr.Deref(deployment.Spec.Replicas, 1) == 0
 	sibling.Stopped = scaledDown && len(v.PodsOf(member.ID)) == 0 && !bool(osd.Up)
 
-	saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], member.ID)
-	sibling.Joined = err == nil && saved != nil && saved.UUID == member.UUID && mine.Set.Same(saved.Set)
+	saved, accepted := plan.ReadableState(deployment, member.ID)
+	sibling.Joined = accepted && saved.UUID == member.UUID && mine.Set.Same(saved.Set)
 	sibling.Requested = mine.Set.Kind.Requested(deployment.Annotations, member.ID)
 	foundOnDisk := recreated && slices.ContainsFunc(v.OSDs[member.ID].Disks, func(r reports.Record) bool { return r.UUID == osd.UUID })
 
@@ -52,7 +52,7 @@ func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
 		if !sibling.Requested {
 			sibling.NotJoinedReason = "the annotation " + mine.Set.Kind.Annotation() + " of its Deployment is missing or invalid"
 		}
-		sibling.NotJoinedReason = cmp.Or(JoinBlocker(deployment, saved, err), sibling.NotJoinedReason)
+		sibling.NotJoinedReason = cmp.Or(JoinBlocker(deployment, member.ID), sibling.NotJoinedReason)
 		return sibling
 	}
 
@@ -63,9 +63,9 @@ func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
 	return sibling
 }
 
-// JoinBlocker returns what keeps an OSD from joining a set, apart from a missing request, or "". saved and err are the result of
-// parsing its saved state.
-func JoinBlocker(deployment *appsv1.Deployment, saved *plan.SavedState, err error) string {
+// JoinBlocker returns what keeps OSD id from joining a set, apart from a missing request, or "".
+func JoinBlocker(deployment *appsv1.Deployment, id int) string {
+	saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], id)
 	switch {
 	case err != nil:
 		return err.Error()
@@ -81,12 +81,16 @@ func JoinBlocker(deployment *appsv1.Deployment, saved *plan.SavedState, err erro
 	return ""
 }
 
+// AnyDeployment reports whether one of the OSDs has a Deployment that matches.
+func (v *View) AnyDeployment(ids []int, matches func(*appsv1.Deployment) bool) bool {
+	return slices.ContainsFunc(ids, func(id int) bool { return v.Deployments[id] != nil && matches(v.Deployments[id]) })
+}
+
 // AnyRuns reports whether one of the OSDs is up or has a ready pod.
 func (v *View) AnyRuns(ids []int) bool {
-	return slices.ContainsFunc(ids, func(id int) bool {
+	anyUp := slices.ContainsFunc(ids, func(id int) bool {
 		osd, _ := v.OSDMap.Find(id)
-		deployment := v.Deployments[id]
-		podReady := deployment != nil && deployment.Status.ReadyReplicas > 0
-		return bool(osd.Up) || podReady
+		return bool(osd.Up)
 	})
+	return anyUp || v.AnyDeployment(ids, func(d *appsv1.Deployment) bool { return d.Status.ReadyReplicas > 0 })
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/osd/selection"
@@ -52,12 +53,7 @@ func Involved(obj client.Object) bool {
 	if obj.GetLabels()["app"] != spec.App {
 		return false
 	}
-	for _, annotation := range operationAnnotations {
-		if _, ok := obj.GetAnnotations()[annotation]; ok {
-			return true
-		}
-	}
-	return spec.Replacing(obj.GetAnnotations())
+	return spec.HasAny(obj.GetAnnotations(), operationAnnotations...) || spec.Replacing(obj.GetAnnotations())
 }
 
 // View is a snapshot of a cluster.
@@ -146,7 +142,7 @@ func ReadFor(ctx context.Context, reader access.Reader, cl *cephv1.CephCluster, 
 func read(ctx context.Context, reader access.Reader, cl *cephv1.CephCluster, liveFor *plan.SavedState) (*View, error) {
 	snapshot := &View{
 		Now: kit.Now(ctx), Namespace: cl.Namespace, Recheck: kube.BypassesCache(ctx), JobSettings: spec.PrepareUser(&cl.Spec),
-		Jobs: map[string]*batchv1.Job{}, cache: reader.Cache,
+		cache: reader.Cache,
 	}
 
 	var err error
@@ -200,12 +196,22 @@ func (v *View) readObjects(ctx context.Context, reader client.Reader) error {
 		return err
 	}
 	v.DiskWriters = kube.DiskWriters(jobList.Items, v.Pods)
-	for i := range jobList.Items {
-		v.Jobs[jobList.Items[i].Name] = &jobList.Items[i]
-	}
+	v.Jobs = kube.ByName(jobList.Items)
 
 	v.Objects, err = inventory.Read(ctx, reader, v.Namespace)
 	return err
+}
+
+// DevicesOn returns the devices in a node's report. There are none if the report is missing or unreadable, so an empty result
+// does not show that a disk is gone.
+func (v *View) DevicesOn(node string) []wire.Device {
+	report := v.Reports[spec.StatusMap(node)]
+	if report == nil {
+		return nil
+	}
+
+	devices, _ := reports.Devices(report)
+	return devices
 }
 
 // PodsOf returns the pods of any owner that have an OSD's id and have not ended.
@@ -264,7 +270,7 @@ func (v *View) Record(id int, deployment *appsv1.Deployment, uuid string, destro
 // fromOtherNode reports whether a record was reported by another node than the one that the Deployment is pinned to. Only
 // the osd controller follows a moved disk.
 func (v *View) fromOtherNode(record reports.Record, deployment *appsv1.Deployment) bool {
-	if deployment == nil || record.OnPVC() {
+	if record.OnPVC() {
 		return false
 	}
 	reporterExists := v.Nodes[record.Node] != nil
