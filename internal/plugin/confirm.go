@@ -46,3 +46,20 @@ func (p *Plugin) Confirm(what, word, given string) error {
 	}
 	return nil
 }
+
+// ConfirmChecked is Confirm for an action that check must allow. check returns the description of the action. A prompt may stay
+// open for long, so check runs again after it.
+func (p *Plugin) ConfirmChecked(word, given string, check func() (what string, _ error)) error {
+	what, err := check()
+	if err != nil {
+		return err
+	}
+	if err := p.Confirm(what, word, given); err != nil {
+		return err
+	}
+
+	if prompted := given == ""; prompted {
+		_, err = check()
+	}
+	return err
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -28,6 +29,8 @@ type Plugin struct {
 	// Exec and Logs reach a pod's containers.
 	Exec Exec
 	Logs func(ctx context.Context, pod *corev1.Pod, opt *corev1.PodLogOptions) (io.ReadCloser, error)
+	// OtherClusters are further Kubernetes clusters that use the storage, as named by --consumer-context.
+	OtherClusters []*Plugin
 	// OperatorNamespace is the value of --operator-namespace. Use OperatorNamespaceOf.
 	OperatorNamespace string
 	// Interactive is true if In is a terminal.
@@ -36,7 +39,7 @@ type Plugin struct {
 	Now func() time.Time
 	// PollInterval is the time between two polls while a command waits. If it is 0, each wait has its own default.
 	PollInterval time.Duration
-	// BetweenPolls, if set, runs in NextPoll, after each poll that has found something pending. Tests move a simulated cluster in it.
+	// BetweenPolls, if set, runs in Polls, after each poll that has found something pending. Tests move a simulated cluster in it.
 	BetweenPolls func()
 	// Timeout limits each Await; 0 means no limit.
 	Timeout time.Duration
@@ -55,16 +58,27 @@ type Target struct {
 // namespaces. No match, or several, is an error.
 func (p *Plugin) Cluster(ctx context.Context, target Target) (*cephv1.CephCluster, error) {
 	var list cephv1.CephClusterList
-	if err := p.Client.List(ctx, &list, client.InNamespace(target.Namespace)); err != nil {
-		return nil, Explain(err, "listing CephClusters in namespace "+target.Namespace)
-	}
-	if len(list.Items) == 0 && !target.Explicit {
-		if err := p.Client.List(ctx, &list); err != nil {
-			return nil, fmt.Errorf("there is no CephCluster in namespace %s, and other namespaces could not be listed: "+
-				"name the namespace with -n: %w", target.Namespace, err)
-		}
+	if err := p.Search(ctx, target, "CephCluster", &list); err != nil {
+		return nil, err
 	}
 	return chooseCluster(list.Items, target)
+}
+
+// Search lists objects in the target's namespace. If that has none and the user has not named it, Search lists them in all
+// namespaces. what names one such object in errors.
+func (p *Plugin) Search(ctx context.Context, target Target, what string, list client.ObjectList, opts ...client.ListOption) error {
+	if err := p.Client.List(ctx, list, append(opts, client.InNamespace(target.Namespace))...); err != nil {
+		return Explain(err, "looking for a "+what+" in namespace "+target.Namespace)
+	}
+	if meta.LenList(list) > 0 || target.Explicit {
+		return nil
+	}
+
+	if err := p.Client.List(ctx, list, opts...); err != nil {
+		return fmt.Errorf("there is no %s in namespace %s, and other namespaces could not be listed: name the namespace with -n: %w",
+			what, target.Namespace, err)
+	}
+	return nil
 }
 
 var errNoCluster = errors.New("there is no CephCluster")
@@ -114,7 +128,7 @@ func (p *Plugin) ManagedCluster(ctx context.Context, target Target) (*cephv1.Cep
 		return nil, err
 	}
 	if c.Spec.IsExternal() {
-		return nil, fmt.Errorf("CephCluster %s/%s is external, so its daemons do not run here", c.Namespace, c.Name)
+		return nil, fmt.Errorf("CephCluster %s/%s is external, so its daemons do not run here: run this command on its provider", c.Namespace, c.Name)
 	}
 	return c, nil
 }

@@ -13,7 +13,7 @@ import (
 func (p *Plugin) RecoveryEnv(target Target) recovery.Env {
 	return recovery.Env{
 		User: p, Containers: p, Client: p.Client, Now: p.Now, Timeout: p.Timeout, ClusterIDs: p.ClusterIDs, ToolNotFound: ToolNotFound,
-		SelectedCluster:   func(ctx context.Context) (*cephv1.CephCluster, error) { return p.Cluster(ctx, target) },
+		SelectedCluster:   func(ctx context.Context) (*cephv1.CephCluster, error) { return p.ManagedCluster(ctx, target) },
 		SelectedNamespace: func(ctx context.Context) (string, error) { return p.Namespace(ctx, target) },
 		Connect: func(ctx context.Context, namespace string) (ceph.Commander, func(), error) {
 			operator, err := p.Connect(ctx, namespace)
@@ -31,4 +31,10 @@ func (p *Plugin) RecoveryEnv(target Target) recovery.Env {
 			return operator.Volumes(p.ShowProgress(ctx, "  read %d of %d volumes"), namespace, q)
 		},
 	}
+}
+
+// Recovering returns a cluster with the means that the commands of package recovery need to work on it.
+func (p *Plugin) Recovering(cluster *cephv1.CephCluster) recovery.Cluster {
+	target := Target{Namespace: cluster.Namespace, Explicit: true, Name: cluster.Name}
+	return recovery.Cluster{Env: p.RecoveryEnv(target), Object: cluster, Namespace: cluster.Namespace}
 }

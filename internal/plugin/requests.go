@@ -7,28 +7,23 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Annotate sets an annotation of the CephCluster to the result of value, or removes it if that is "".
 // It reads the latest CephCluster into c before each call of value, so value can build on c. After a conflict it starts again.
 func (p *Plugin) Annotate(ctx context.Context, c *cephv1.CephCluster, key string, value func() string) error {
-	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		if err := p.refresh(ctx, c); err != nil {
-			return err
-		}
-
-		before := c.DeepCopy()
+	err := cli.Edit(ctx, p.Client, c, func(c *cephv1.CephCluster) error {
 		v := value()
 		metav1.SetMetaDataAnnotation(&c.ObjectMeta, key, v)
 		if v == "" {
 			delete(c.Annotations, key)
 		}
-		return p.Client.Patch(ctx, c, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+		return nil
 	})
 	return Explain(err, "changing the annotation "+key+" of CephCluster "+c.Name)
 }

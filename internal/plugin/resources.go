@@ -49,12 +49,13 @@ func (p *Plugin) OwnKind(name string) (schema.GroupVersionKind, error) {
 	return schema.GroupVersionKind{}, fmt.Errorf("%q is not a resource of the operator, such as cephblockpools, drivers or objectbucketclaims", name)
 }
 
-// Objects lists several kinds. A kind that is not installed has no objects.
+// Objects lists several kinds. A kind that is not installed, or whose CRD has gone while the command runs, has no objects.
 func (p *Plugin) Objects(ctx context.Context, namespace string, kinds ...schema.GroupVersionKind) (all []*unstructured.Unstructured, _ error) {
 	for _, kind := range kinds {
 		var list unstructured.UnstructuredList
 		list.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
-		if err := p.Client.List(ctx, &list, client.InNamespace(namespace)); kube.IgnoreUninstalled(err) != nil {
+		err := p.Client.List(ctx, &list, client.InNamespace(namespace))
+		if client.IgnoreNotFound(kube.IgnoreUninstalled(err)) != nil {
 			return nil, Explain(err, "listing "+Resource(kind).String())
 		}
 		for i := range list.Items {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -24,13 +25,10 @@ func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (strin
 		defer cancel()
 	}
 
-	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
-	defer tick.Stop()
-
 	awaited := "an answer" // until the first poll has returned
 	printedAt := time.Time{}
 
-	for {
+	for range p.Polls(ctx) {
 		// A poll that the context has cut short is ignored, so that the error names what was awaited.
 		what, err := pending(ctx)
 		if ctx.Err() == nil {
@@ -45,24 +43,28 @@ func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (strin
 				p.Progress("  waiting for %s", what)
 			}
 		}
-
-		if !p.NextPoll(ctx, tick) {
-			return fmt.Errorf("waiting for %s: %w", awaited, context.Cause(ctx))
-		}
 	}
+	return fmt.Errorf("waiting for %s: %w", awaited, context.Cause(ctx))
 }
 
-// NextPoll waits for the next tick, and returns false if ctx ends first.
-func (p *Plugin) NextPoll(ctx context.Context, tick *time.Ticker) bool {
-	if p.BetweenPolls != nil {
-		p.BetweenPolls()
-	}
+// Polls yields the number of each poll, beginning with 1. The first poll is at once, and the others follow at the PollInterval
+// until ctx ends.
+func (p *Plugin) Polls(ctx context.Context) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
+		defer tick.Stop()
 
-	select {
-	case <-ctx.Done():
-		return false
-	case <-tick.C:
-		return true
+		for poll := 1; yield(poll); poll++ {
+			if p.BetweenPolls != nil {
+				p.BetweenPolls()
+			}
+
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick.C:
+			}
+		}
 	}
 }
 

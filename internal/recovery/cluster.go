@@ -3,12 +3,15 @@ package recovery
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -17,7 +20,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/record"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/reports"
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -27,15 +35,6 @@ type Cluster struct {
 	// Object is nil during a restore from a backup, until that has created the CephCluster.
 	Object    *cephv1.CephCluster
 	Namespace string
-}
-
-// Open reads the selected CephCluster. It refuses an external one.
-func Open(ctx context.Context, env Env) (Cluster, error) {
-	c, err := env.LocalCluster(ctx)
-	if err != nil {
-		return Cluster{}, err
-	}
-	return Cluster{Env: env, Object: c, Namespace: c.Namespace}, nil
 }
 
 // Meta returns the metadata of an object in the cluster's namespace.
@@ -107,6 +106,32 @@ func OSDID(d *appsv1.Deployment) int {
 	return id
 }
 
+// RecordedOSD returns the OSD that a Deployment runs, whether Castellan or Rook has created that Deployment.
+func RecordedOSD(d *appsv1.Deployment) (wire.OSD, bool) {
+	if own, ok := reports.OnDeployment(d); ok {
+		return own.OSD, true
+	}
+	return osdspec.RookRecord(d)
+}
+
+// OperatorContainer returns the container of the operator's pod. Its image has castellan-node.
+func OperatorContainer(pod *corev1.Pod) (corev1.Container, error) {
+	i := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == cli.OperatorName })
+	if i < 0 {
+		return corev1.Container{}, fmt.Errorf("pod %s/%s has no container %s, whose image the command needs", pod.Namespace, pod.Name, cli.OperatorName)
+	}
+	return pod.Spec.Containers[i], nil
+}
+
+// MoveRecord gives the record in a ConfigMap to an owner that was created again, and leaves any other object as it is. A record,
+// such as a zone's, holds its owner's UID and is valid only with it.
+func MoveRecord(obj *unstructured.Unstructured, from, to types.UID) {
+	if text := fieldpath.String(obj, "data", record.DataKey); text != "" && obj.GetKind() == "ConfigMap" {
+		text = strings.ReplaceAll(text, strconv.Quote(string(from)), strconv.Quote(string(to)))
+		_ = unstructured.SetNestedField(obj.Object, text, "data", record.DataKey) // the field exists
+	}
+}
+
 // NoRepair returns an error if the CephCluster is paused for an unfinished repair of the mons or an unfinished restore.
 func NoRepair(c *cephv1.CephCluster) error {
 	command := downtime.RepairCommand(c)
@@ -123,13 +148,13 @@ func NoRepair(c *cephv1.CephCluster) error {
 }
 
 // ReadEndpoints reads the list of mons, also that of an external cluster.
-func ReadEndpoints(ctx context.Context, env Env, cluster *cephv1.CephCluster) (endpoints.List, error) {
+func (c Cluster) ReadEndpoints(ctx context.Context) (endpoints.List, error) {
 	var configMap corev1.ConfigMap
-	if err := env.Client.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: endpoints.ConfigMap}, &configMap); err != nil {
+	if err := c.Client.Get(ctx, c.Key(endpoints.ConfigMap), &configMap); err != nil {
 		return endpoints.List{}, cli.Explain(err, "reading the mon endpoints")
 	}
 
-	if cluster.Spec.IsExternal() {
+	if c.Object.Spec.IsExternal() {
 		return endpoints.ParseImported(configMap.Data["data"])
 	}
 	return endpoints.Parse(configMap.Data)
@@ -137,7 +162,7 @@ func ReadEndpoints(ctx context.Context, env Env, cluster *cephv1.CephCluster) (e
 
 // ListIfInstalled lists objects, and finds none if their kind is not installed.
 func ListIfInstalled(ctx context.Context, c client.Client, list client.ObjectList, opts ...client.ListOption) error {
-	if err := c.List(ctx, list, opts...); err != nil && !meta.IsNoMatchError(err) {
+	if err := c.List(ctx, list, opts...); kube.IgnoreUninstalled(err) != nil {
 		kind, _ := c.GroupVersionKindFor(list) // it only names the list
 		return cli.Explain(err, "listing "+strings.TrimSuffix(kind.Kind, "List")+" objects")
 	}

@@ -9,7 +9,6 @@ package recovery
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"time"
 
@@ -34,8 +33,8 @@ type Env struct {
 	Now    func() time.Time
 	// Timeout is the limit of each Await, or 0.
 	Timeout time.Duration
-	// SelectedCluster reads the CephCluster that the user has selected. SelectedNamespace returns the selected namespace, which
-	// need not have a CephCluster.
+	// SelectedCluster reads the CephCluster that the user has selected, and refuses an external one. SelectedNamespace returns the
+	// selected namespace, which need not have a CephCluster.
 	SelectedCluster   func(context.Context) (*cephv1.CephCluster, error)
 	SelectedNamespace func(context.Context) (string, error)
 	// Connect reaches Ceph with the operator's credentials.
@@ -70,16 +69,4 @@ type Containers interface {
 	Run(ctx context.Context, pod *corev1.Pod, in io.Reader, out io.Writer, command ...string) error
 	// ToolOutput runs ceph or rados with the operator's credentials.
 	ToolOutput(ctx context.Context, namespace string, command ...string) ([]byte, error)
-}
-
-// LocalCluster is SelectedCluster, but refuses an external one.
-func (e Env) LocalCluster(ctx context.Context) (*cephv1.CephCluster, error) {
-	cluster, err := e.SelectedCluster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if cluster.Spec.IsExternal() {
-		return nil, fmt.Errorf("the CephCluster %s/%s is external: run this command on its provider", cluster.Namespace, cluster.Name)
-	}
-	return cluster, nil
 }

@@ -26,6 +26,7 @@ import (
 	osdcmd "github.com/castellan-storage/castellan/internal/plugin/osd"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
@@ -82,7 +83,7 @@ func (w *world) pollDisks(minutes int) (smartReads int) {
 // expectOSDList checks the output of "osd ls -o wide" against a regular expression.
 func (w *world) expectOSDList(want string) {
 	w.Helper()
-	list, err := osdcmd.List(w.Context(), w.plugin, plugin.Target{Namespace: ns})
+	list, err := osdcmd.List(w.Context(), w.plugin, plugintest.ClusterIn(w.T, w.plugin, ns))
 	w.must(err)
 	var text strings.Builder
 	format := plugin.Format("wide")

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 	osdcmd "github.com/castellan-storage/castellan/internal/plugin/osd"
 	statuscmd "github.com/castellan-storage/castellan/internal/plugin/status"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
 // "osd ls" combines what Ceph and Kubernetes know, and still lists an OSD if one of them has nothing to say.
@@ -31,7 +32,7 @@ func TestListOSDs(t *testing.T) {
 		t.Helper()
 		var list osdcmd.Listing
 		var err error
-		w.readOnly(func() { list, err = osdcmd.List(t.Context(), w.plugin, plugin.Target{Namespace: ns}) })
+		w.readOnly(func() { list, err = osdcmd.List(t.Context(), w.plugin, plugintest.ClusterIn(t, w.plugin, ns)) })
 		w.must(err)
 		var text strings.Builder
 		w.must(list.Render(&text))
@@ -94,7 +95,7 @@ func TestReplaceAsksBeforeItTakesAWorkingOSDOut(t *testing.T) {
 	// expect runs "osd replace". It must fail with the refusal and write no request, or, if refusal is accepted, write the request.
 	expect := func(id int, opt osdcmd.ReplaceOptions, refusal string) {
 		t.Helper()
-		err := osdcmd.Replace(t.Context(), w.plugin, plugin.Target{Namespace: ns}, []int{id}, opt)
+		err := osdcmd.Replace(t.Context(), w.plugin, plugintest.ClusterIn(t, w.plugin, ns), []int{id}, opt)
 		w.contains(fmt.Sprint(err), cmp.Or(refusal, "<nil>"))
 
 		var d appsv1.Deployment

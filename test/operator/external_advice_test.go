@@ -15,7 +15,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	osdcmd "github.com/castellan-storage/castellan/internal/plugin/osd"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
@@ -164,14 +163,6 @@ func TestPluginFindsTheOperatorOfAnExternalCluster(t *testing.T) {
 	w.must(w.client.Create(t.Context(), &appsv1.Deployment{ObjectMeta: objectMeta(plugin.OperatorName)}))
 	if got, err := w.plugin.OperatorNamespaceOf(t.Context(), "unseen"); got != "rook-ceph" || err != nil {
 		t.Errorf("OperatorNamespaceOf = %q, %v; want rook-ceph", got, err)
-	}
-}
-
-func TestOSDCommandsRefuseAnExternalCluster(t *testing.T) {
-	w, _ := consumerWorld(t)
-	err := osdcmd.Remove(t.Context(), w.plugin, plugin.Target{Namespace: ns}, osdcmd.Removal{IDs: []int{1}})
-	if err == nil || !strings.Contains(err.Error(), "is external") {
-		t.Errorf("Remove = %v, want a refusal because the cluster is external", err)
 	}
 }
 

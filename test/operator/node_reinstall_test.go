@@ -9,8 +9,8 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
-	"github.com/castellan-storage/castellan/internal/plugin"
 	osdcmd "github.com/castellan-storage/castellan/internal/plugin/osd"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
 // loseDisks leaves blank disks in all slots of the old node: its own if putBack is set, and otherwise new ones.
@@ -117,6 +117,6 @@ func TestReinstalledNodeNeedsOneCommandWithoutTheSetting(t *testing.T) {
 	r.awaitStatus(fmt.Sprintf("kubectl castellan -n %s osd replace %d", r.Namespace, id))
 
 	confirmed := osdcmd.ReplaceOptions{Confirm: spec.Confirmation(id)}
-	r.must(osdcmd.Replace(t.Context(), r.plugin, plugin.Target{Namespace: r.Namespace}, []int{id}, confirmed))
+	r.must(osdcmd.Replace(t.Context(), r.plugin, plugintest.ClusterIn(t, r.plugin, r.Namespace), []int{id}, confirmed))
 	r.expectRebuilt()
 }

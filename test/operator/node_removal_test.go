@@ -11,16 +11,16 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
-	"github.com/castellan-storage/castellan/internal/plugin"
 	nodecmd "github.com/castellan-storage/castellan/internal/plugin/node"
 	osdcmd "github.com/castellan-storage/castellan/internal/plugin/osd"
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
 // runRemove runs "kubectl castellan node remove" for the old node.
 func (r *nodeRig) runRemove(removal osdcmd.Removal) error {
 	removal.Host = oldNode
-	return nodecmd.Remove(r.T.Context(), r.plugin, plugin.Target{Namespace: r.Namespace}, removal)
+	return nodecmd.Remove(r.T.Context(), r.plugin, plugintest.ClusterIn(r.T, r.plugin, r.Namespace), removal)
 }
 
 func (r *nodeRig) removeDeadNode() {

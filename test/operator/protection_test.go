@@ -23,9 +23,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
-	"github.com/castellan-storage/castellan/internal/plugin"
 	clustercmd "github.com/castellan-storage/castellan/internal/plugin/cluster"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
 // These tests break what the encryption of OSDs depends on while the cluster runs. Each asks whether the status says so, and
@@ -124,7 +124,7 @@ func TestLostKeysAreReportedAndStopNoOSD(t *testing.T) {
 			w.plugin.Err = &printed
 			w.plugin.Timeout = time.Minute
 			const force = false
-			_, err := clustercmd.Stop(t.Context(), w.plugin, plugin.Target{Namespace: ns}, force)
+			_, err := clustercmd.Stop(t.Context(), w.plugin, plugintest.ClusterIn(t, w.plugin, ns), force)
 			if err == nil || !strings.Contains(err.Error(), c.osd) || downtime.Requested(w.cluster()) {
 				t.Errorf("StopCluster = %v, want an error that names %s, and no request left", err, c.osd)
 			}

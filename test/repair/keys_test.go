@@ -16,7 +16,7 @@ import (
 )
 
 func recoverKeys(w *world) (plugin.Outcome, error) {
-	return monrepair.RecoverKeys(w.t.Context(), w.plugin.RecoveryEnv(target))
+	return onCluster(monrepair.RecoverKeys)(w)
 }
 
 // adminEntry encodes client.admin as the auth database does.

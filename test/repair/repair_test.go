@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -29,15 +30,17 @@ import (
 	clustercmd "github.com/castellan-storage/castellan/internal/plugin/cluster"
 	"github.com/castellan-storage/castellan/internal/plugin/restoredeleted"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/recovery"
 	"github.com/castellan-storage/castellan/internal/recovery/maintenance"
 	"github.com/castellan-storage/castellan/internal/recovery/monrepair"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
 // mons returns `mons restore-quorum` or `mons rebuild`.
 func mons(opt monrepair.Options) command {
-	return func(w *world) (plugin.Outcome, error) {
-		return monrepair.Run(w.t.Context(), w.plugin.RecoveryEnv(target), opt)
-	}
+	return onCluster(func(ctx context.Context, cluster recovery.Cluster) (plugin.Outcome, error) {
+		return monrepair.Run(ctx, cluster, opt)
+	})
 }
 
 var (
@@ -47,7 +50,7 @@ var (
 
 // abort is `mons cancel`.
 func abort(w *world) (plugin.Outcome, error) {
-	return monrepair.Abort(w.t.Context(), w.plugin.RecoveryEnv(target))
+	return onCluster(monrepair.Abort)(w)
 }
 
 // withoutQuorum returns a world that is ready for a repair, with the answers that Ceph gives once mon a runs again. It has the
@@ -299,15 +302,15 @@ func TestRebuildWithoutANodeAnOSDAndAFilesystem(t *testing.T) {
 
 // maintain returns `maintenance start` with the image "debug".
 func maintain(daemon, confirm string) command {
-	return func(w *world) (plugin.Outcome, error) {
-		return maintenance.Start(w.t.Context(), w.plugin.RecoveryEnv(target), daemon, maintenance.Options{Confirm: confirm, Image: "debug"})
-	}
+	return onCluster(func(ctx context.Context, cluster recovery.Cluster) (plugin.Outcome, error) {
+		return maintenance.Start(ctx, cluster, daemon, maintenance.Options{Confirm: confirm, Image: "debug"})
+	})
 }
 
 func TestMaintenance(t *testing.T) {
-	stop := func(w *world) (plugin.Outcome, error) {
-		return maintenance.Stop(w.t.Context(), w.plugin.RecoveryEnv(target), "rook-ceph-osd-1")
-	}
+	stop := onCluster(func(ctx context.Context, cluster recovery.Cluster) (plugin.Outcome, error) {
+		return maintenance.Stop(ctx, cluster, "rook-ceph-osd-1")
+	})
 
 	// The start and the stop can each be repeated after any interruption.
 	interrupted(t, newWorld, maintain("osd.1", unconfirmed), func(w *world) {
@@ -518,7 +521,7 @@ func TestDestroyTakesTheFSID(t *testing.T) {
 	w.plugin.Err = &printed
 	destroy := func(fsid string) command {
 		return func(w *world) (plugin.Outcome, error) {
-			return clustercmd.Destroy(t.Context(), w.plugin, target, fsid, clustercmd.ConfirmDestroy)
+			return clustercmd.Destroy(t.Context(), w.plugin, plugintest.ClusterIn(t, w.plugin, ns), fsid, clustercmd.ConfirmDestroy)
 		}
 	}
 
@@ -528,7 +531,7 @@ func TestDestroyTakesTheFSID(t *testing.T) {
 	// Without -n, the search may find another cluster than the user means.
 	w.add(&cephv1.CephCluster{Namespace: "staging", Name: "c"})
 	w.refuses("does not have the fsid", func(w *world) (plugin.Outcome, error) {
-		return clustercmd.Destroy(t.Context(), w.plugin, plugin.Target{Namespace: "staging"}, w.id.FSID, clustercmd.ConfirmDestroy)
+		return clustercmd.Destroy(t.Context(), w.plugin, plugintest.ClusterIn(t, w.plugin, "staging"), w.id.FSID, clustercmd.ConfirmDestroy)
 	})
 
 	w.patch(w.get[cephv1.CephCluster]("c"), `{"metadata":{"labels":{"castellan.ceph.io/keep":"true"}}}`)
@@ -546,7 +549,7 @@ func TestDestroyWaitsForTheOperator(t *testing.T) {
 	volume := pv(uuid, nil)
 	confirm := unconfirmed
 	destroy := func(w *world) (plugin.Outcome, error) {
-		return clustercmd.Destroy(t.Context(), w.plugin, target, w.id.FSID, confirm)
+		return clustercmd.Destroy(t.Context(), w.plugin, plugintest.ClusterIn(t, w.plugin, ns), w.id.FSID, confirm)
 	}
 	w.add(volume, &cephv1.CephNVMeOFGateway{ObjectMeta: named("own")}, &cephv1.CephObjectStoreUser{ObjectMeta: named("guest")})
 	w.patch(w.get[cephv1.CephObjectStoreUser]("guest"), `{"spec":{"clusterNamespace":"other"}}`)

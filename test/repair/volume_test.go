@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/volume"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
 const (
@@ -93,7 +94,9 @@ func withLeftovers(t *testing.T) *world {
 }
 
 func (w *world) cephFS(consumers ...*plugin.Plugin) *volume.CephFS {
-	fs, err := volume.OpenCephFS(w.t.Context(), w.plugin, target, volume.Scope{Group: "csi", RadosNamespace: "csi", Consumers: consumers})
+	p := *w.plugin
+	p.OtherClusters = consumers
+	fs, err := volume.OpenCephFS(w.t.Context(), &p, plugintest.ClusterIn(w.t, &p, ns), volume.Scope{Group: "csi", RadosNamespace: "csi"})
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -38,6 +38,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/recovery"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
@@ -346,6 +347,17 @@ func (w *world) monStore(pod *corev1.Pod, verb string, s plugin.Streams) error {
 
 // command runs one command of the plugin.
 type command func(*world) (plugin.Outcome, error)
+
+// onCluster returns a command that reads the CephCluster first, as the command line does.
+func onCluster(do func(context.Context, recovery.Cluster) (plugin.Outcome, error)) command {
+	return func(w *world) (plugin.Outcome, error) {
+		cluster, err := w.plugin.ManagedCluster(w.t.Context(), target)
+		if err != nil {
+			return plugin.Outcome{}, err
+		}
+		return do(w.t.Context(), w.plugin.Recovering(cluster))
+	}
+}
 
 // interrupted runs a command again and again, each time in a new world from setUp. It kills the first run after one write, the
 // second after two, and so on, until a run completes. After each run it calls finish, which continues the command and checks the

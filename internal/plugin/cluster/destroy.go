@@ -33,12 +33,7 @@ func describe(o *unstructured.Unstructured) string { return o.GetKind() + " " + 
 // Destroy deletes a cluster with its resources and data, and returns when its hosts are clean. It removes
 // no finalizer: the operator releases the CephCluster only after the cleanup. fsid must be that of the cluster, or "" if it
 // has none yet.
-func Destroy(ctx context.Context, p *plugin.Plugin, target plugin.Target, fsid, confirm string) (none plugin.Outcome, _ error) {
-	cluster, err := p.RecoveryEnv(target).LocalCluster(ctx)
-	if err != nil {
-		return none, err
-	}
-
+func Destroy(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, fsid, confirm string) (none plugin.Outcome, _ error) {
 	resources, err := p.ClusterResources(ctx, cluster.Namespace)
 	if err != nil {
 		return none, err
@@ -116,7 +111,7 @@ func awaitDeletion(ctx context.Context, p *plugin.Plugin, namespace string) erro
 // another kubeconfig context, or from an earlier one.
 func checkFSID(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, given string) error {
 	// A cluster without an identity has no data yet, and needs no fsid.
-	id, _, err := recovery.Cluster{Client: p.Client, Namespace: c.Namespace}.ReadIdentity(ctx)
+	id, _, err := p.Recovering(c).ReadIdentity(ctx)
 	if client.IgnoreNotFound(err) != nil {
 		return err
 	}

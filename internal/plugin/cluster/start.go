@@ -4,18 +4,14 @@ import (
 	"context"
 	"fmt"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // Start withdraws the request to stop, and waits until the operator has started the daemons.
-func Start(ctx context.Context, p *plugin.Plugin, target plugin.Target) (none plugin.Outcome, _ error) {
-	cluster, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return none, err
-	}
-
+func Start(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster) (none plugin.Outcome, _ error) {
 	if err := p.Annotate(ctx, cluster, names.StopAnnotation, func() string { return "" }); err != nil {
 		return none, err
 	}
@@ -23,7 +19,7 @@ func Start(ctx context.Context, p *plugin.Plugin, target plugin.Target) (none pl
 		return plugin.Done("the cluster is not stopped"), nil
 	}
 
-	err = p.AwaitOperator(ctx, cluster, plugin.ConditionProgress(names.ConditionStopped), func() (bool, error) {
+	err := p.AwaitOperator(ctx, cluster, plugin.ConditionProgress(names.ConditionStopped), func() (bool, error) {
 		if downtime.Requested(cluster) {
 			return false, fmt.Errorf("the annotation %s has been set again, perhaps by a GitOps tool, so the cluster stops", names.StopAnnotation)
 		}

@@ -18,17 +18,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/recovery"
-	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
 // Stop asks the operator to stop all daemons, and waits until it has. The request is an annotation of the CephCluster.
 // Without force, Stop sets it only once no pod uses a volume. An interrupted command would otherwise leave a request
 // behind that stops the cluster days later, when the last such pod ends.
-func Stop(ctx context.Context, p *plugin.Plugin, target plugin.Target, force bool) (none plugin.Outcome, _ error) {
-	cluster, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return none, err
-	}
+func Stop(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, force bool) (none plugin.Outcome, _ error) {
 	p.WarnOfKeys(cluster)
 
 	// A stop that was forced earlier stays forced. A stop that has already begun does not wait for pods again.
@@ -46,7 +41,7 @@ func Stop(ctx context.Context, p *plugin.Plugin, target plugin.Target, force boo
 		return none, err
 	}
 
-	err = p.AwaitOperator(ctx, cluster, plugin.ConditionProgress(names.ConditionStopped), func() (bool, error) {
+	err := p.AwaitOperator(ctx, cluster, plugin.ConditionProgress(names.ConditionStopped), func() (bool, error) {
 		if !downtime.Requested(cluster) {
 			return false, fmt.Errorf("the annotation %s has been removed, perhaps by a GitOps tool, so the cluster starts again", names.StopAnnotation)
 		}
@@ -76,12 +71,12 @@ func withdrawStop(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, 
 
 // podsWithVolumes describes the pods that run, or may be about to, with a volume of the cluster. It returns "" if there are none.
 func podsWithVolumes(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (string, error) {
-	operator, err := p.OperatorNamespaceOf(ctx, c.Namespace)
+	resolver, err := p.Consumers(ctx, c.Namespace)
 	if err != nil {
 		return "", err
 	}
 
-	byVolume, err := consumers.Resolver{Live: p.Client, Namespace: c.Namespace, OperatorNamespace: operator}.Claims(ctx)
+	byVolume, err := resolver.Claims(ctx)
 	if err != nil {
 		return "", plugin.Explain(err, "finding the cluster's volumes")
 	}

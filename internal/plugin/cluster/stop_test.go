@@ -46,16 +46,16 @@ func TestStopCluster(t *testing.T) {
 		if err := w.Patch(t.Context(), w.Cluster, client.RawPatch(types.MergePatchType, patch)); err != nil {
 			t.Fatal(err)
 		}
-		w.ExpectRequest(names.StopAnnotation, noRequest, waitsForDB)(Stop(w.UntilWaiting(), w.Plugin, w.Target(), unforced))
+		w.ExpectRequest(names.StopAnnotation, noRequest, waitsForDB)(Stop(w.UntilWaiting(), w.Plugin, w.LatestCluster(), unforced))
 	}
 
 	// A forced stop makes the request at once, and Start withdraws it.
-	w.ExpectRequest(names.StopAnnotation, "force", "the stop continues unless")(Stop(w.UntilWaiting(), w.Plugin, w.Target(), forced))
-	w.ExpectRequest(names.StopAnnotation, noRequest, "is not stopped")(Start(t.Context(), w.Plugin, w.Target()))
+	w.ExpectRequest(names.StopAnnotation, "force", "the stop continues unless")(Stop(w.UntilWaiting(), w.Plugin, w.LatestCluster(), forced))
+	w.ExpectRequest(names.StopAnnotation, noRequest, "is not stopped")(Start(t.Context(), w.Plugin, w.LatestCluster()))
 
 	// Stop fails if something removes the request while it waits.
 	w.Plugin.Err = plugintest.OnWrite(func(string) {
 		_ = w.Patch(context.Background(), w.Cluster, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":null}}`)))
 	})
-	w.ExpectRequest(names.StopAnnotation, noRequest, "perhaps by a GitOps tool")(Stop(t.Context(), w.Plugin, w.Target(), forced))
+	w.ExpectRequest(names.StopAnnotation, noRequest, "perhaps by a GitOps tool")(Stop(t.Context(), w.Plugin, w.LatestCluster(), forced))
 }

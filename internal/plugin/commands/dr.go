@@ -22,7 +22,7 @@ func drCmd(c *connection) *cobra.Command {
 			return dr.StaleHandles(ctx, p)
 		})
 
-	cmd.AddCommand(peerCmd(c), c.verb(health, noArgs(dr.Health)), handles)
+	cmd.AddCommand(peerCmd(c), c.verb(health, onCluster(clusterOnly(dr.Health))), handles)
 	return cmd
 }
 

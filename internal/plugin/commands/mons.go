@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/backup"
 	"github.com/castellan-storage/castellan/internal/plugin/mons"
@@ -19,20 +20,20 @@ const repairTimeout = 10 * time.Minute
 
 func monsCmd(c *connection) *cobra.Command {
 	cmd := c.verb(&cobra.Command{Use: "mons", Short: "Print the mons' addresses, or move or repair the mons", Args: onlySubcommands},
-		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (monrepair.Mons, error) {
-			return monrepair.ListMons(ctx, p.RecoveryEnv(target))
-		})
+		onCluster(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, _ []string) (monrepair.Mons, error) {
+			return monrepair.ListMons(ctx, p.Recovering(cluster))
+		}))
 
 	cancel := c.verb(&cobra.Command{
 		Use: "cancel", Short: "Give up an unfinished restore-quorum or rebuild, and resume the operator", Args: cobra.NoArgs,
-	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (plugin.Outcome, error) {
-		return monrepair.Abort(ctx, p.RecoveryEnv(target))
-	})
+	}, onManagedCluster(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, _ []string) (plugin.Outcome, error) {
+		return monrepair.Abort(ctx, p.Recovering(cluster))
+	}))
 
 	recoverKeys := c.verb(&cobra.Command{Use: "recover-keys", Short: "Read the admin key from the mons after an old Secret was restored", Args: cobra.NoArgs},
-		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (plugin.Outcome, error) {
-			return monrepair.RecoverKeys(ctx, p.RecoveryEnv(target))
-		})
+		onManagedCluster(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, _ []string) (plugin.Outcome, error) {
+			return monrepair.RecoverKeys(ctx, p.Recovering(cluster))
+		}))
 
 	for _, sub := range []*cobra.Command{moveMonCmd(c), restoreQuorumCmd(c), rebuildMonsCmd(c), cancel, recoverKeys} {
 		cmd.AddCommand(withTimeoutFlag(repairTimeout, sub))
@@ -42,27 +43,27 @@ func monsCmd(c *connection) *cobra.Command {
 
 func moveMonCmd(c *connection) *cobra.Command {
 	cmd := c.verb(&cobra.Command{
-		Use: "move MON", Short: "Replace a mon with a new one on another node", Args: cobra.ExactArgs(1), ValidArgsFunction: c.completeFirst(monNames),
-	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
-		return mons.Move(ctx, p, target, monID(args[0]))
-	})
+		Use: "move MON", Short: "Replace a mon with a new one on another node", Args: cobra.ExactArgs(1), ValidArgsFunction: c.completeFirst(onCluster(monNames)),
+	}, onManagedCluster(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, args []string) (plugin.Outcome, error) {
+		return mons.Move(ctx, p, cluster, monID(args[0]))
+	}))
 
 	cmd.AddCommand(c.verb(&cobra.Command{
-		Use: "cancel MON", Short: "Withdraw the request to move a mon", Args: cobra.ExactArgs(1), ValidArgsFunction: c.completeFirst(monNames),
-	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
-		return mons.CancelMove(ctx, p, target, monID(args[0]))
-	}))
+		Use: "cancel MON", Short: "Withdraw the request to move a mon", Args: cobra.ExactArgs(1), ValidArgsFunction: c.completeFirst(onCluster(monNames)),
+	}, onManagedCluster(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, args []string) (plugin.Outcome, error) {
+		return mons.CancelMove(ctx, p, cluster, monID(args[0]))
+	})))
 	return cmd
 }
 
 func restoreQuorumCmd(c *connection) *cobra.Command {
 	var confirm string
 	cmd := c.verb(&cobra.Command{
-		Use: "restore-quorum MON", Short: "Regain quorum from one surviving mon", Args: cobra.ExactArgs(1), ValidArgsFunction: c.completeFirst(monNames),
-	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+		Use: "restore-quorum MON", Short: "Regain quorum from one surviving mon", Args: cobra.ExactArgs(1), ValidArgsFunction: c.completeFirst(onCluster(monNames)),
+	}, onManagedCluster(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, args []string) (plugin.Outcome, error) {
 		opt := monrepair.Options{Mon: monID(args[0]), Confirm: confirmationOrAuto(confirm, monrepair.ConfirmRestore)}
-		return monrepair.Run(ctx, p.RecoveryEnv(target), opt)
-	})
+		return monrepair.Run(ctx, p.Recovering(cluster), opt)
+	}))
 	return withConfirmFlag(&confirm, cmd)
 }
 
@@ -73,15 +74,17 @@ func rebuildMonsCmd(c *connection) *cobra.Command {
 
 	cmd := c.verb(&cobra.Command{
 		Use: "rebuild [MON]", Short: "Rebuild the mons from the OSDs when all their stores are lost",
-		Args: cobra.MaximumNArgs(1), ValidArgsFunction: c.completeFirst(monNames),
-	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none plugin.Outcome, err error) {
+		ValidArgsFunction: c.completeFirst(onCluster(monNames)),
+		Args: cobra.MatchAll(cobra.MaximumNArgs(1), func(*cobra.Command, []string) (err error) {
+			opt.Skip, err = osdIDs(skip)
+			if err != nil {
+				return fmt.Errorf("--skip: %w", err)
+			}
+			return nil
+		}),
+	}, onManagedCluster(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, args []string) (none plugin.Outcome, err error) {
 		if len(args) > 0 {
 			opt.Mon = monID(args[0])
-		}
-
-		opt.Skip, err = osdIDs(skip)
-		if err != nil {
-			return none, fmt.Errorf("--skip: %w", err)
 		}
 
 		if backupFile != "" {
@@ -90,8 +93,8 @@ func rebuildMonsCmd(c *connection) *cobra.Command {
 				return none, err
 			}
 		}
-		return monrepair.Run(ctx, p.RecoveryEnv(target), opt)
-	})
+		return monrepair.Run(ctx, p.Recovering(cluster), opt)
+	}))
 
 	cmd.Flags().StringVar(&opt.Node, "node", "", "hostname label of the node to move the mon to")
 	cmd.Flags().StringSliceVar(&skip, "skip", nil, "OSDs that are lost for good, such as osd.3")
@@ -105,8 +108,8 @@ func rebuildMonsCmd(c *connection) *cobra.Command {
 func monID(arg string) string { return strings.TrimPrefix(arg, "mon.") }
 
 // monNames returns the names of the cluster's mons, for completion.
-func monNames(ctx context.Context, p *plugin.Plugin, target plugin.Target) ([]string, error) {
-	all, err := monrepair.ListMons(ctx, p.RecoveryEnv(target))
+func monNames(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, _ []string) ([]string, error) {
+	all, err := monrepair.ListMons(ctx, p.Recovering(cluster))
 
 	var names []string
 	for _, mon := range all {

@@ -9,16 +9,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/node"
 	"github.com/castellan-storage/castellan/internal/plugin/osd"
 )
 
 func osdCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "osd", Short: "List, replace and remove OSDs"}
 	list := &cobra.Command{Use: "ls", Short: "List the OSDs with their nodes, disks, use and state", Args: cobra.NoArgs}
-	cmd.AddCommand(c.verb(list, noArgs(osd.List)), replaceCmd(c), removeCmd(c, removeOSDs))
+	cmd.AddCommand(c.verb(list, onCluster(clusterOnly(osd.List))), replaceCmd(c), removeOSDsCmd(c))
 	return cmd
 }
 
@@ -59,12 +59,7 @@ have their database on it are rebuilt, with their ids, on their existing data di
 			}
 			return nil
 		}),
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error {
-			ids, err := osdIDs(args)
-			if err != nil {
-				return err
-			}
-
+		RunE: c.runOnOSDs(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, ids []int) error {
 			if sameDisk {
 				opt.With = spec.SameDisk
 			}
@@ -74,7 +69,7 @@ have their database on it are rebuilt, with their ids, on their existing data di
 			if acceptLoss {
 				opt.Consent = spec.AcceptLoss
 			}
-			return osd.Replace(ctx, p, target, ids, opt)
+			return osd.Replace(ctx, p, cluster, ids, opt)
 		}),
 	}
 
@@ -94,12 +89,8 @@ func cancelCmd(c *connection) *cobra.Command {
 	var watch bool
 	cmd := &cobra.Command{
 		Use: "cancel ID", Short: "Cancel a replacement before the OSD is destroyed", Args: cobra.MatchAll(cobra.ExactArgs(1), osdOperands),
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error {
-			id, err := osdID(args[0])
-			if err != nil {
-				return err
-			}
-			return osd.CancelReplacement(ctx, p, target, id, watch)
+		RunE: c.runOnOSDs(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, ids []int) error {
+			return osd.CancelReplacement(ctx, p, cluster, ids[0], watch)
 		}),
 	}
 	withWatchFlag(cmd, &watch)
@@ -114,63 +105,44 @@ func abandonCmd(c *connection) *cobra.Command {
 		Long: `Abandon the replacement of a destroyed OSD that will not get a new disk. The id is
 purged, and the OSD's volumes on a shared metadata device are wiped. It cannot be
 undone, so it has to be confirmed.`,
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error {
-			id, err := osdID(args[0])
-			if err != nil {
-				return err
-			}
-			return osd.Abandon(ctx, p, target, id, confirm, watch)
+		RunE: c.runOnOSDs(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, ids []int) error {
+			return osd.Abandon(ctx, p, cluster, ids[0], confirm, watch)
 		}),
 	}
 	withWatchFlag(withConfirmFlag(&confirm, cmd), &watch)
 	return cmd
 }
 
-// removalScope is what a remove command takes out of the cluster.
-type removalScope int
+// runOnOSDs is runOnManagedCluster for a command whose arguments are OSDs.
+func (c *connection) runOnOSDs(do func(context.Context, *plugin.Plugin, *cephv1.CephCluster, []int) error) func(*cobra.Command, []string) error {
+	return c.runOnManagedCluster(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, args []string) error {
+		ids, err := osdIDs(args)
+		if err != nil {
+			return err
+		}
+		return do(ctx, p, cluster, ids)
+	})
+}
 
-const (
-	removeOSDs removalScope = iota
-	removeNode
-)
-
-// removeCmd returns "osd remove" or "node remove", with its subcommand "cancel".
-func removeCmd(c *connection, scope removalScope) *cobra.Command {
-	wholeNode := scope == removeNode
-
+func removeOSDsCmd(c *connection) *cobra.Command {
 	var removal osd.Removal
-	operand := "ID..."
-	what := "OSDs"
-	short := "Drain and purge OSDs"
-	args := osdOperands
-	if wholeNode {
-		operand = "HOSTNAME"
-		what = "a node"
-		short = "Take the OSDs, mon and fence of a node out of the cluster"
-		args = cobra.ExactArgs(1)
-	}
-
-	run := func(cancel bool) func(*cobra.Command, []string) error {
-		return c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error {
-			removal.Cancel = cancel
-			if wholeNode {
-				removal.Host = args[0]
-				return node.Remove(ctx, p, target, removal)
-			}
-
-			ids, err := osdIDs(args)
-			if err != nil {
-				return err
-			}
+	return withRemovalFlagsAndCancel(&removal, "OSDs", &cobra.Command{
+		Use: "remove ID...", Short: "Drain and purge OSDs", Args: osdOperands,
+		RunE: c.runOnOSDs(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, ids []int) error {
 			removal.IDs = ids
-			return osd.Remove(ctx, p, target, removal)
-		})
-	}
+			return osd.Remove(ctx, p, cluster, removal)
+		}),
+	})
+}
 
-	const start, cancel = false, true
-	cmd := &cobra.Command{Use: "remove " + operand, Short: short, Args: args, RunE: run(start)}
+// withRemovalFlagsAndCancel completes "osd remove" or "node remove". Its subcommand "cancel" runs the same with removal.Cancel set.
+func withRemovalFlagsAndCancel(removal *osd.Removal, what string, cmd *cobra.Command) *cobra.Command {
 	withWatchFlag(withConfirmFlag(&removal.Confirm, cmd), &removal.Watch)
-	cmd.AddCommand(&cobra.Command{Use: "cancel " + operand, Short: "Cancel the removal of " + what + " before the purge", Args: args, RunE: run(cancel)})
+	cmd.AddCommand(&cobra.Command{
+		Use: "cancel" + strings.TrimPrefix(cmd.Use, "remove"), Short: "Cancel the removal of " + what + " before the purge", Args: cmd.Args,
+		PreRun: func(*cobra.Command, []string) { removal.Cancel = true },
+		RunE:   cmd.RunE,
+	})
 	return cmd
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/osd"
 	"github.com/castellan-storage/castellan/internal/plugin/rook"
@@ -36,17 +37,16 @@ func rookCmd(c *connection) *cobra.Command {
 
 func purgeCmd(c *connection) *cobra.Command {
 	removal := osd.Removal{}
-	cmd := c.verb(&cobra.Command{Use: "purge-osd ID[,ID...]", Short: "Remove OSDs that are down, as osd remove --watch does", Args: cobra.ExactArgs(1)},
-		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
-			ids, err := osdIDs(strings.Split(args[0], ","))
-			if err != nil {
-				return plugin.Outcome{}, err
-			}
-
-			removal.IDs = ids
-			removal.Confirm = confirmationOrAuto(removal.Confirm, removal.Confirmation())
-			return osd.RemoveStopped(ctx, p, target, removal)
-		})
+	cmd := c.verb(&cobra.Command{
+		Use: "purge-osd ID[,ID...]", Short: "Remove OSDs that are down, as osd remove --watch does",
+		Args: cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command, args []string) (err error) {
+			removal.IDs, err = osdIDs(strings.Split(args[0], ","))
+			return err
+		}),
+	}, onManagedCluster(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, _ []string) (plugin.Outcome, error) {
+		removal.Confirm = confirmationOrAuto(removal.Confirm, removal.Confirmation())
+		return osd.RemoveStopped(ctx, p, cluster, removal)
+	}))
 
 	cmd.Flags().BoolVar(&removal.Force, "force", false, "replace an OSD in place if its data has nowhere to go")
 	cmd.Flags().BoolVar(&removal.PreservePVCs, "preserve-pvc", false, "keep the PVCs of the OSDs")

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
@@ -103,6 +104,22 @@ func (c *connection) runE(do run) func(*cobra.Command, []string) error {
 		if err := checkState(cmd, p, target); err != nil {
 			return err
 		}
+
+		p.OtherClusters, err = c.openConsumers(cmd)
+		if err != nil {
+			return err
+		}
 		return do(cmd.Context(), p, target, args)
 	}
+}
+
+// runOnManagedCluster is runE for a command that works on the selected CephCluster. It refuses an external one.
+func (c *connection) runOnManagedCluster(do func(context.Context, *plugin.Plugin, *cephv1.CephCluster, []string) error) func(*cobra.Command, []string) error {
+	return c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error {
+		cluster, err := p.ManagedCluster(ctx, target)
+		if err != nil {
+			return err
+		}
+		return do(ctx, p, cluster, args)
+	})
 }

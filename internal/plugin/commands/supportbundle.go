@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/supportbundle"
 )
@@ -14,23 +15,20 @@ import (
 func bundleCmd(c *connection) *cobra.Command {
 	var opt supportbundle.Options
 	cmd := &cobra.Command{
-		Use: "support-bundle [FILE]", Short: "Collect objects, logs and Ceph's state in an archive, without secrets", Args: cobra.MaximumNArgs(1),
+		Use: "support-bundle [FILE]", Short: "Collect objects, logs and Ceph's state in an archive, without secrets",
+		Args: cobra.MatchAll(cobra.MaximumNArgs(1), func(*cobra.Command, []string) error {
+			if opt.Tail < 0 || opt.Pods < 0 {
+				return errors.New("--tail and --pods must not be negative")
+			}
+			return nil
+		}),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault), // file names
 	}
 
 	cmd.Flags().Int64Var(&opt.Tail, "tail", 2000, "log lines per container")
 	cmd.Flags().IntVar(&opt.Pods, "pods", 20, "collect the logs of this many healthy, and as many troubled, pods of each type")
 
-	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none supportbundle.Summary, _ error) {
-		if opt.Tail < 0 || opt.Pods < 0 {
-			return none, errors.New("--tail and --pods must not be negative")
-		}
-
-		cluster, err := p.Cluster(ctx, target)
-		if err != nil {
-			return none, err
-		}
-
+	return c.verb(cmd, onCluster(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, args []string) (none supportbundle.Summary, _ error) {
 		name := "castellan-" + cluster.Namespace + p.Now().UTC().Format("-20060102-150405") + ".tar.gz"
 		if len(args) > 0 {
 			name = args[0]
@@ -51,5 +49,5 @@ func bundleCmd(c *connection) *cobra.Command {
 		}
 		summary.File = name
 		return summary, nil
-	})
+	}))
 }

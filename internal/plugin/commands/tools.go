@@ -20,14 +20,14 @@ func toolCmds(c *connection) (cmds []*cobra.Command) {
 		}
 
 		cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error {
-			// The plugin answers a bare "rbd ls" itself. Every other command line goes to the tool.
-			if handled, err := listAllImages(ctx, p, target, append([]string{name}, args...)); handled {
-				return err
-			}
-
 			cluster, err := p.Cluster(ctx, target)
 			if err != nil {
 				return err
+			}
+
+			// The plugin answers a bare "rbd ls" itself. Every other command line goes to the tool.
+			if format, isBare := parseBareRBDList(append([]string{name}, args...)); isBare {
+				return listAllImages(ctx, p, cluster, format)
 			}
 
 			if len(args) == 0 {

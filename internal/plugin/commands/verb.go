@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -15,12 +16,42 @@ import (
 // in the format of -o.
 
 // producer is the body of a command that prints one result.
-type producer[R plugin.Result] func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (R, error)
+type producer[R any] func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (R, error)
 
 // noArgs adapts a command that takes no arguments.
-func noArgs[R plugin.Result](command func(context.Context, *plugin.Plugin, plugin.Target) (R, error)) producer[R] {
+func noArgs[R any](command func(context.Context, *plugin.Plugin, plugin.Target) (R, error)) producer[R] {
 	return func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (R, error) {
 		return command(ctx, p, target)
+	}
+}
+
+// clusterProducer is the body of a command that works on one CephCluster, and prints one result.
+type clusterProducer[R any] func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, args []string) (R, error)
+
+// clusterOnly is noArgs for a command that works on one CephCluster.
+func clusterOnly[R any](command func(context.Context, *plugin.Plugin, *cephv1.CephCluster) (R, error)) clusterProducer[R] {
+	return func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, _ []string) (R, error) {
+		return command(ctx, p, cluster)
+	}
+}
+
+// onCluster gives a command the selected CephCluster, which may be external.
+func onCluster[R any](do clusterProducer[R]) producer[R] {
+	return withCluster((*plugin.Plugin).Cluster, do)
+}
+
+// onManagedCluster gives a command the selected CephCluster, and refuses an external one.
+func onManagedCluster[R any](do clusterProducer[R]) producer[R] {
+	return withCluster((*plugin.Plugin).ManagedCluster, do)
+}
+
+func withCluster[R any](find func(*plugin.Plugin, context.Context, plugin.Target) (*cephv1.CephCluster, error), do clusterProducer[R]) producer[R] {
+	return func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none R, _ error) {
+		cluster, err := find(p, ctx, target)
+		if err != nil {
+			return none, err
+		}
+		return do(ctx, p, cluster, args)
 	}
 }
 
@@ -75,17 +106,17 @@ func confirmationOrAuto(given, expected string) string {
 }
 
 // completeFirst completes a command's first argument.
-func (c *connection) completeFirst(list func(context.Context, *plugin.Plugin, plugin.Target) ([]string, error)) cobra.CompletionFunc {
+func (c *connection) completeFirst(list producer[[]string]) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 		if p, target, err := c.open(cmd); err == nil && len(args) == 0 {
-			names, _ = list(cmd.Context(), p, target)
+			names, _ = list(cmd.Context(), p, target, args)
 		}
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
 // cephResources returns the resource names of the Ceph kinds, such as cephblockpools, for completion.
-func cephResources(_ context.Context, p *plugin.Plugin, _ plugin.Target) (names []string, _ error) {
+func cephResources(_ context.Context, p *plugin.Plugin, _ plugin.Target, _ []string) (names []string, _ error) {
 	for _, kind := range p.CephKinds() {
 		names = append(names, plugin.Resource(kind).Resource)
 	}

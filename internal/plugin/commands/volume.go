@@ -15,35 +15,34 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/volume"
 )
 
-// listAllImages lists the RBD images if command is "rbd ls" or "rbd list" with no other argument than -o. For any other command
-// it does nothing, and handled is false.
-func listAllImages(ctx context.Context, p *plugin.Plugin, target plugin.Target, command []string) (handled bool, _ error) {
-	var format plugin.Format
+// parseBareRBDList reports whether command is "rbd ls" or "rbd list" with no other argument than -o, and returns the value of -o.
+func parseBareRBDList(command []string) (format plugin.Format, isBare bool) {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.VarP(&format, "output", "o", "")
+	isBare = flags.Parse(command) == nil && slices.Contains([]string{"rbd ls", "rbd list"}, strings.Join(flags.Args(), " "))
+	return format, isBare
+}
 
-	if flags.Parse(command) != nil || !slices.Contains([]string{"rbd ls", "rbd list"}, strings.Join(flags.Args(), " ")) {
-		return false, nil
-	}
-
+func listAllImages(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, format plugin.Format) error {
 	defer whileSlow(p, "Waiting for Ceph")()
-	images, err := volume.ListImages(ctx, p, target)
+	images, err := volume.ListImages(ctx, p, cluster)
 	if err != nil {
-		return true, err
+		return err
 	}
-	return true, format.Print(p.Out, images)
+	return format.Print(p.Out, images)
 }
 
 func flattenCmd(c *connection) *cobra.Command {
 	var allowInUse bool
 	cmd := c.verb(&cobra.Command{
 		Use: "flatten-rbd-pvc PVC", Short: "Make a cloned or restored RBD volume independent; -n is the PVC's namespace", Args: cobra.ExactArgs(1),
-		ValidArgsFunction: c.completeFirst(func(ctx context.Context, p *plugin.Plugin, target plugin.Target) (names []string, _ error) {
+		ValidArgsFunction: c.completeFirst(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (names []string, _ error) {
 			pvcs, err := p.Objects(ctx, target.Namespace, corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))
 			for _, pvc := range pvcs {
 				names = append(names, pvc.GetName())
@@ -90,11 +89,7 @@ func listVolumesCmd(c *connection, query *volume.Query, cmd *cobra.Command) *cob
 	cmd.Flags().BoolVarP(&query.AllNamespaces, "all-namespaces", "A", false, "list the PVCs of all namespaces, which is the default without -n")
 	cmd.Flags().BoolVar(&query.ByNamespace, "by-namespace", false, "show the sum of each namespace")
 
-	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (none volume.Listing, err error) {
-		query.Consumers, err = c.openConsumers(cmd)
-		if err != nil {
-			return none, err
-		}
+	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (volume.Listing, error) {
 		query.Target = target
 
 		// The command top reports its own progress.
@@ -105,11 +100,9 @@ func listVolumesCmd(c *connection, query *volume.Query, cmd *cobra.Command) *cob
 	})
 }
 
-// deletion describes the volume that undelete or purge acts on. name is the argument of the command, and volumeFlag the value
-// of --volume.
-func (c *connection) deletion(cmd *cobra.Command, target plugin.Target, name, volumeFlag string) (volume.Deletion, error) {
-	consumers, err := c.openConsumers(cmd)
-	return volume.Deletion{PVC: client.ObjectKey{Namespace: target.Namespace, Name: name}, Volume: volumeFlag, Cluster: target.Name, Consumers: consumers}, err
+// deletionOf describes the volume that undelete or purge acts on. name is the argument of the command.
+func deletionOf(target plugin.Target, name string) volume.Deletion {
+	return volume.Deletion{PVC: client.ObjectKey{Namespace: target.Namespace, Name: name}, Cluster: target.Name}
 }
 
 func undeleteCmd(c *connection) *cobra.Command {
@@ -120,10 +113,8 @@ func undeleteCmd(c *connection) *cobra.Command {
 	ownerCreates := ownerCreatesFlag(cmd)
 
 	return withTimeoutFlag(2*time.Minute, c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
-		deletion, err := c.deletion(cmd, target, args[0], *volumeFlag)
-		if err != nil {
-			return plugin.Outcome{}, err
-		}
+		deletion := deletionOf(target, args[0])
+		deletion.Volume = *volumeFlag
 		deletion.OwnerCreates = *ownerCreates
 		return volume.Undelete(ctx, p, deletion, *to)
 	}))
@@ -163,15 +154,11 @@ func purgeVolumeCmd(c *connection) *cobra.Command {
 		return nil
 	})
 
-	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none plugin.Outcome, _ error) {
-		deletion, err := c.deletion(cmd, target, strings.Join(args, ""), "")
-		if err != nil {
-			return none, err
-		}
+	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 		if *all {
-			return volume.PurgeAll(ctx, p, confirm, deletion.Consumers...)
+			return volume.PurgeAll(ctx, p, confirm)
 		}
-		return volume.Purge(ctx, p, deletion, confirm)
+		return volume.Purge(ctx, p, deletionOf(target, args[0]), confirm)
 	})
 }
 
@@ -183,29 +170,26 @@ func (c *connection) cephfsVerb[R plugin.Result](
 	flags.StringVar(&scope.Filesystem, "filesystem", "", "name of the filesystem (default: all)")
 	flags.StringVar(&scope.Group, "svg", "csi", "name of the subvolume group")
 	flags.StringVar(&scope.RadosNamespace, "rados-namespace", "csi", "RADOS namespace of CSI's journal")
-
-	return c.verb(cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none R, err error) {
+	cmd.Args = cobra.MatchAll(cmd.Args, func(_ *cobra.Command, args []string) error {
 		if slices.Contains(args, "") {
-			return none, errors.New("an argument is empty")
+			return errors.New("an argument is empty")
 		}
+		return nil
+	})
 
-		scope.Consumers, err = c.openConsumers(cmd)
-		if err != nil {
-			return none, err
-		}
-
+	return c.verb(cmd, onCluster(func(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, args []string) (none R, _ error) {
 		// Only a listing, which takes no arguments, has no prompt that the progress line could disturb.
 		if len(args) == 0 {
 			defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
 		}
 
-		fs, err := volume.OpenCephFS(ctx, p, target, *scope)
+		fs, err := volume.OpenCephFS(ctx, p, cluster, *scope)
 		if err != nil {
 			return none, err
 		}
 		defer fs.Close()
 		return do(ctx, fs, args)
-	})
+	}))
 }
 
 func subvolumeCmd(c *connection) *cobra.Command {

@@ -51,16 +51,9 @@ func Destination(ctx context.Context, p *plugin.Plugin, target plugin.Target, ha
 func findDriverConfig(ctx context.Context, p *plugin.Plugin, target plugin.Target, profile string) (*corev1.ConfigMap, error) {
 	var list corev1.ConfigMapList
 	named := client.MatchingFields{"metadata.name": clusterconfig.ConfigMapName}
-	if err := p.Client.List(ctx, &list, client.InNamespace(target.Namespace), named); err != nil {
-		return nil, plugin.Explain(err, "reading the drivers' configuration in namespace "+target.Namespace)
+	if err := p.Search(ctx, target, "ConfigMap "+clusterconfig.ConfigMapName, &list, named); err != nil {
+		return nil, err
 	}
-	if len(list.Items) == 0 && !target.Explicit {
-		if err := p.Client.List(ctx, &list, named); err != nil {
-			return nil, fmt.Errorf("there is no ConfigMap %s in namespace %s, and other namespaces could not be listed: "+
-				"name the drivers' namespace with -n: %w", clusterconfig.ConfigMapName, target.Namespace, err)
-		}
-	}
-
 	if len(list.Items) == 1 {
 		return &list.Items[0], nil
 	}
@@ -70,10 +63,8 @@ func findDriverConfig(ctx context.Context, p *plugin.Plugin, target plugin.Targe
 	for i := range list.Items {
 		cm := &list.Items[i]
 		namespaces = append(namespaces, cm.Namespace)
-		for _, text := range []string{cm.Data[clusterconfig.ConfigKey], cm.Data[clusterconfig.MappingKey]} {
-			if strings.Contains(text, `"`+profile+`"`) && !slices.Contains(found, cm) {
-				found = append(found, cm)
-			}
+		if strings.Contains(cm.Data[clusterconfig.ConfigKey]+cm.Data[clusterconfig.MappingKey], `"`+profile+`"`) {
+			found = append(found, cm)
 		}
 	}
 

@@ -60,6 +60,13 @@ func (p Page) Table(columns []Column, rows []Row) {
 	}
 }
 
+// TableSection writes a section with a table, unless there are no rows.
+func (p Page) TableSection(heading string, columns []Column, rows []Row) {
+	if len(rows) > 0 {
+		p.Section(heading).Table(columns, rows)
+	}
+}
+
 // leastWidth returns the width that a table needs if the sentences in its last column wrap. The first row is the header.
 func leastWidth(rows []Row) int {
 	last := len(rows[0].Cells) - 1

@@ -65,7 +65,7 @@ func TestPeerAndHealth(t *testing.T) {
 		return Peer(ctx, local.Plugin, local.Target(), other.Plugin, other.Target(), []string{pool})
 	}
 	health := func(w *plugintest.World, format plugin.Format) error {
-		return plugintest.Show(w.Plugin, format)(Health(ctx, w.Plugin, w.Target()))
+		return plugintest.Show(w.Plugin, format)(Health(ctx, w.Plugin, w.LatestCluster()))
 	}
 
 	plugintest.Contains(t, peer(east, east, "p"), "same cluster")
@@ -182,7 +182,7 @@ func TestHealthFailsWithoutARecentCopy(t *testing.T) {
 				want = plugin.CheckFailed
 			}
 
-			if err := plugintest.Show(w.Plugin, "")(Health(t.Context(), w.Plugin, w.Target())); !errors.Is(err, want) {
+			if err := plugintest.Show(w.Plugin, "")(Health(t.Context(), w.Plugin, w.LatestCluster())); !errors.Is(err, want) {
 				t.Errorf("the error is %v, want %v", err, want)
 			}
 			plugintest.Contains(t, &w.Out, c.output, c.verdict)

@@ -13,9 +13,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/recovery"
 	"github.com/castellan-storage/castellan/internal/storage/copies"
 )
 
@@ -201,14 +201,19 @@ func (r *Report) Err() error {
 }
 
 // Health reads the mirroring of a cluster and its mappings.
-func Health(ctx context.Context, p *plugin.Plugin, target plugin.Target) (*Report, error) {
-	cluster, err := p.Cluster(ctx, target)
-	if err != nil {
-		return nil, err
-	}
+func Health(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster) (*Report, error) {
 	storage, err := ReadStorage(ctx, p)
 	if err != nil {
 		return nil, err
+	}
+
+	var namespaces cephv1.CephBlockPoolRadosNamespaceList
+	var filesystems cephv1.CephFilesystemList
+	var zones cephv1.CephObjectZoneList
+	for _, list := range []client.ObjectList{&namespaces, &filesystems, &zones} {
+		if err := recovery.ListIfInstalled(ctx, p.Client, list, client.InNamespace(cluster.Namespace)); err != nil {
+			return nil, err
+		}
 	}
 
 	report := &Report{Cluster: cluster.Namespace + "/" + cluster.Name, Mappings: storage.mappingRows(cluster.Namespace), now: p.Now()}
@@ -217,20 +222,11 @@ func Health(ctx context.Context, p *plugin.Plugin, target plugin.Target) (*Repor
 			report.addPool("pool/"+o.Name, &o, o.Spec.Mirroring.Enabled, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
 		}
 	}
-	for _, o := range storage.namespaces.Items {
-		if o.Namespace == cluster.Namespace {
-			report.addPool("namespace/"+o.Name, &o, o.Spec.Mirroring != nil, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
-		}
+	for _, o := range namespaces.Items {
+		report.addPool("namespace/"+o.Name, &o, o.Spec.Mirroring != nil, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
 	}
-	for i := range storage.filesystems.Items {
-		if o := &storage.filesystems.Items[i]; o.Namespace == cluster.Namespace {
-			report.addFilesystem(o)
-		}
-	}
-
-	var zones cephv1.CephObjectZoneList
-	if err := p.Client.List(ctx, &zones, client.InNamespace(cluster.Namespace)); kube.IgnoreUninstalled(err) != nil {
-		return nil, plugin.Explain(err, "listing CephObjectZones")
+	for i := range filesystems.Items {
+		report.addFilesystem(&filesystems.Items[i])
 	}
 	for i := range zones.Items {
 		report.addZone(&zones.Items[i])

@@ -63,7 +63,7 @@ func (r *Report) writePools(page display.Page) {
 		peers := plugin.Dash(strings.Join(m.Peers, ","))
 		rows = append(rows, display.Row{Cells: []string{m.Name, peers, m.Link, plugin.Dash(m.Health), synced, lag, strconv.Itoa(m.Status.UnsyncedImages)}})
 	}
-	writeSection(page, "Mirroring", columns, rows)
+	page.TableSection("Mirroring", columns, rows)
 }
 
 func (r *Report) writeDirectories(page display.Page) {
@@ -78,7 +78,7 @@ func (r *Report) writeDirectories(page display.Page) {
 		}
 		rows = append(rows, display.Row{Cells: []string{d.Filesystem, d.State, plugin.Dash(d.LastSyncedSnapshot), lag, d.Path}})
 	}
-	writeSection(page, "Directories", columns, rows)
+	page.TableSection("Directories", columns, rows)
 }
 
 func (r *Report) writeZones(page display.Page) {
@@ -86,7 +86,7 @@ func (r *Report) writeZones(page display.Page) {
 	for _, zone := range r.Zones {
 		rows = append(rows, display.Row{Cells: []string{zone.Name, zone.Sync}})
 	}
-	writeSection(page, "Zones", display.Columns("NAME", "SYNC"), rows)
+	page.TableSection("Zones", display.Columns("NAME", "SYNC"), rows)
 }
 
 func (r *Report) writeMappings(page display.Page) {
@@ -94,12 +94,5 @@ func (r *Report) writeMappings(page display.Page) {
 	for _, m := range r.Mappings {
 		rows = append(rows, display.Row{Cells: []string{m.Object, plugin.Dash(m.Phase), m.Local, m.Remote, strings.Join(m.Pools, " ")}})
 	}
-	writeSection(page, "Mappings", display.Columns("OBJECT", "PHASE", "LOCAL", "REMOTE", "POOLS"), rows)
-}
-
-// writeSection writes a table below a heading, if the table has rows.
-func writeSection(page display.Page, heading string, columns []display.Column, rows []display.Row) {
-	if len(rows) > 0 {
-		page.Section(heading).Table(columns, rows)
-	}
+	page.TableSection("Mappings", display.Columns("OBJECT", "PHASE", "LOCAL", "REMOTE", "POOLS"), rows)
 }

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/blocknames"
@@ -117,14 +118,10 @@ func (s site) chooseSecret(ctx context.Context, other site, name string) error {
 }
 
 func (s site) editMirroring(ctx context.Context, name string, change func(*cephv1.MirroringSpec)) error {
-	var pool cephv1.CephBlockPool
-	if err := s.Client.Get(ctx, s.key(name), &pool); err != nil {
-		return err
-	}
-
-	patch := client.MergeFrom(pool.DeepCopy())
-	change(&pool.Spec.Mirroring)
-	return s.Client.Patch(ctx, &pool, patch)
+	return cli.Edit(ctx, s.Client, &cephv1.CephBlockPool{Namespace: s.namespace, Name: name}, func(pool *cephv1.CephBlockPool) error {
+		change(&pool.Spec.Mirroring)
+		return nil
+	})
 }
 
 // enableMirroring turns mirroring on for a pool that has it off. It lists the peer's Secret in the same edit, so that the

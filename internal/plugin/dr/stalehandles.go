@@ -93,7 +93,7 @@ func (h Handles) Render(out io.Writer) error {
 		mappings := cmp.Or(strings.Join(v.Mappings, ","), "MISSING")
 		rows = append(rows, display.Row{Cells: []string{v.Name, plugin.Dash(v.PVC), mappings, cmp.Or(v.LocalHandle, "unknown")}})
 	}
-	writeSection(page, "Volumes", display.Columns("NAME", "PVC", "MAPPING", "LOCAL HANDLE"), rows)
+	page.TableSection("Volumes", display.Columns("NAME", "PVC", "MAPPING", "LOCAL HANDLE"), rows)
 
 	var uses []display.Row
 	for _, m := range h.Mappings {
@@ -103,7 +103,7 @@ func (h Handles) Render(out io.Writer) error {
 		}
 		uses = append(uses, display.Row{Cells: []string{m.Name, strconv.Itoa(m.Volumes), advice}})
 	}
-	writeSection(page, "Mappings", display.Columns("NAME", "VOLUMES", "ADVICE"), uses)
+	page.TableSection("Mappings", display.Columns("NAME", "VOLUMES", "ADVICE"), uses)
 
 	return page.Err()
 }

@@ -15,8 +15,6 @@ import (
 // Storage holds the block storage and CSI objects of all namespaces.
 type Storage struct {
 	Pools        cephv1.CephBlockPoolList
-	namespaces   cephv1.CephBlockPoolRadosNamespaceList
-	filesystems  cephv1.CephFilesystemList
 	profiles     csiv1.ClientProfileList
 	mappings     csiv1.ClientProfileMappingList
 	replications csiv1.ClientProfileReplicationList
@@ -24,7 +22,7 @@ type Storage struct {
 
 // ReadStorage lists the objects of a Storage. A kind that is not installed has no objects.
 func ReadStorage(ctx context.Context, p *plugin.Plugin) (s Storage, err error) {
-	for _, list := range []client.ObjectList{&s.Pools, &s.namespaces, &s.filesystems, &s.profiles, &s.mappings, &s.replications} {
+	for _, list := range []client.ObjectList{&s.Pools, &s.profiles, &s.mappings, &s.replications} {
 		if err := p.Client.List(ctx, list); kube.IgnoreUninstalled(err) != nil {
 			return s, plugin.Explain(err, "listing pools and CSI objects in all namespaces")
 		}

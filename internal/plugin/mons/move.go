@@ -18,8 +18,8 @@ import (
 )
 
 // Move asks the operator to replace a mon, and waits until it has.
-func Move(ctx context.Context, p *plugin.Plugin, target plugin.Target, id string) (none plugin.Outcome, _ error) {
-	cluster, deployment, err := readMon(ctx, p, target, id)
+func Move(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, id string) (none plugin.Outcome, _ error) {
+	deployment, err := readMon(ctx, p, cluster.Namespace, id)
 	if err != nil {
 		return none, err
 	}
@@ -56,8 +56,8 @@ func Move(ctx context.Context, p *plugin.Plugin, target plugin.Target, id string
 }
 
 // CancelMove withdraws the request to move a mon.
-func CancelMove(ctx context.Context, p *plugin.Plugin, target plugin.Target, id string) (none plugin.Outcome, _ error) {
-	_, d, err := readMon(ctx, p, target, id)
+func CancelMove(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, id string) (none plugin.Outcome, _ error) {
+	d, err := readMon(ctx, p, cluster.Namespace, id)
 	if err != nil {
 		return none, err
 	}
@@ -68,22 +68,17 @@ func CancelMove(ctx context.Context, p *plugin.Plugin, target plugin.Target, id 
 	return plugin.Done("the request to move mon %s is withdrawn", id), RequestMove(ctx, p, d, false)
 }
 
-// readMon returns the selected cluster, and the Deployment of one of its mons.
-func readMon(ctx context.Context, p *plugin.Plugin, target plugin.Target, id string) (*cephv1.CephCluster, *appsv1.Deployment, error) {
-	c, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return nil, nil, err
-	}
-
-	key := client.ObjectKey{Namespace: c.Namespace, Name: monspec.Name(id)}
+// readMon returns the Deployment of a mon.
+func readMon(ctx context.Context, p *plugin.Plugin, namespace, id string) (*appsv1.Deployment, error) {
+	key := client.ObjectKey{Namespace: namespace, Name: monspec.Name(id)}
 	d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
 	if err != nil {
-		return nil, nil, plugin.Explain(err, "reading the Deployment of mon "+id)
+		return nil, plugin.Explain(err, "reading the Deployment of mon "+id)
 	}
 	if d == nil {
-		return nil, nil, fmt.Errorf("there is no mon %s in namespace %s (no Deployment %s)", id, c.Namespace, key.Name)
+		return nil, fmt.Errorf("there is no mon %s in namespace %s (no Deployment %s)", id, namespace, key.Name)
 	}
-	return c, d, nil
+	return d, nil
 }
 
 // RequestMove sets the annotation on a mon's Deployment that asks the operator to replace the mon. If move is false, it removes it.

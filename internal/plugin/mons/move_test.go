@@ -35,7 +35,7 @@ func TestMoveMon(t *testing.T) {
 		if step.cancel {
 			command = CancelMove
 		}
-		got := fmt.Sprint(command(w.UntilWaiting(), w.Plugin, w.Target(), step.mon))
+		got := fmt.Sprint(command(w.UntilWaiting(), w.Plugin, w.LatestCluster(), step.mon))
 
 		var d appsv1.Deployment
 		if err := w.Get(t.Context(), client.ObjectKey{Namespace: w.Namespace, Name: "rook-ceph-mon-" + step.mon}, &d); client.IgnoreNotFound(err) != nil {

@@ -9,13 +9,13 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/util/retry"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/copies"
@@ -38,21 +38,11 @@ const stepDownLease = 10 * time.Minute
 
 // editAnnotations changes the annotations of the latest CephObjectZone, unless edit fails.
 func (z *zone) editAnnotations(ctx context.Context, edit func(map[string]string) error) error {
-	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		var before cephv1.CephObjectZone
-		if err := z.p.Client.Get(ctx, client.ObjectKeyFromObject(z.object), &before); err != nil {
-			return err
+	err := cli.Edit(ctx, z.p.Client, z.object.DeepCopy(), func(latest *cephv1.CephObjectZone) error {
+		if latest.Annotations == nil {
+			latest.Annotations = map[string]string{}
 		}
-
-		after := before.DeepCopy()
-		if after.Annotations == nil {
-			after.Annotations = map[string]string{}
-		}
-		if err := edit(after.Annotations); err != nil {
-			return err
-		}
-
-		return z.p.Client.Patch(ctx, after, client.MergeFromWithOptions(&before, client.MergeFromWithOptimisticLock{}))
+		return edit(latest.Annotations)
 	})
 	return plugin.Explain(err, "changing the annotation "+names.StepDownAnnotation+" of CephObjectZone "+z.site.Zone)
 }

@@ -25,11 +25,7 @@ import (
 
 // Run has the operator repeat its network checks, and returns the results. It is an error if
 // there is nothing to check, or if ctx ends first.
-func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target) (report NetworkReport, _ error) {
-	cluster, err := p.Cluster(ctx, target)
-	if err != nil {
-		return nil, err
-	}
+func Run(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster) (report NetworkReport, _ error) {
 	if cluster.Spec.External.Enable {
 		return nil, errors.New("the network of an external cluster is not checked")
 	}
@@ -43,7 +39,7 @@ func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target) (report Ne
 	}
 
 	var results network.Results
-	err = wait.PollUntilContextCancel(ctx, cmp.Or(p.PollInterval, time.Second), false, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextCancel(ctx, cmp.Or(p.PollInterval, time.Second), false, func(ctx context.Context) (bool, error) {
 		cm, err := kube.Lookup[corev1.ConfigMap](ctx, p.Client, client.ObjectKey{Namespace: cluster.Namespace, Name: network.CheckApp})
 		results = network.ResultsOf(cm)
 		return results.Completed == request, cmp.Or(err, p.Client.Get(ctx, client.ObjectKeyFromObject(cluster), cluster))
@@ -117,21 +113,12 @@ type NetworkConfig struct {
 func (c NetworkConfig) Render(out io.Writer) error { return plugin.PrintYAML(out, c) }
 
 // Config returns what Run would check.
-func Config(ctx context.Context, p *plugin.Plugin, target plugin.Target) (NetworkConfig, error) {
-	cl, err := p.Cluster(ctx, target)
-	if err != nil {
-		return NetworkConfig{}, err
-	}
+func Config(_ context.Context, _ *plugin.Plugin, cl *cephv1.CephCluster) (NetworkConfig, error) {
 	return NetworkConfig{cl.Spec.Network}, nil
 }
 
 // Cleanup deletes the check pods. A running operator recreates those that it still needs.
-func Cleanup(ctx context.Context, p *plugin.Plugin, target plugin.Target) (plugin.Outcome, error) {
-	cl, err := p.Cluster(ctx, target)
-	if err != nil {
-		return plugin.Outcome{}, err
-	}
-
+func Cleanup(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster) (plugin.Outcome, error) {
 	pods, err := p.Pods(ctx, cl.Namespace, client.MatchingLabels{"app": network.CheckApp}, kube.WithEndedPods{})
 	if err != nil {
 		return plugin.Outcome{}, err

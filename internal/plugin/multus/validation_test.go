@@ -52,14 +52,12 @@ func TestCheckNetwork(t *testing.T) {
 
 		out := &strings.Builder{}
 		p := &plugin.Plugin{Client: api, Out: out, PollInterval: time.Millisecond, Now: func() time.Time { return time.Unix(0, 0) }}
-		target := plugin.Target{Namespace: childtest.Namespace}
-
-		err := plugintest.Show(p, "")(Run(ctx, p, target))
+		err := plugintest.Show(p, "")(Run(ctx, p, plugintest.ClusterIn(t, p, childtest.Namespace)))
 		plugintest.Contains(t, fmt.Sprint(out, err), c.want)
 
 		if c.wantJSON != "" {
 			out.Reset()
-			plugintest.Contains(t, plugintest.Show(p, "json")(Run(ctx, p, target)), "exit code 2")
+			plugintest.Contains(t, plugintest.Show(p, "json")(Run(ctx, p, plugintest.ClusterIn(t, p, childtest.Namespace))), "exit code 2")
 			plugintest.Contains(t, out, c.wantJSON)
 		}
 	}
@@ -70,12 +68,11 @@ func TestNetworkConfigAndCleanup(t *testing.T) {
 	fixture := childtest.New(t)
 	ctx := t.Context()
 	p := &plugin.Plugin{Client: fixture.Client}
-	target := plugin.Target{Namespace: childtest.Namespace}
 
 	useHostNetwork := childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.Network.Provider = "host" })
 	err := useHostNetwork.Do(ctx, fixture.World)
 	for _, app := range []string{network.CheckApp, "rook-ceph-osd"} {
-		pod := &corev1.Pod{Namespace: target.Namespace, Name: app, Labels: map[string]string{"app": app}}
+		pod := &corev1.Pod{Namespace: childtest.Namespace, Name: app, Labels: map[string]string{"app": app}}
 		err = errors.Join(err, fixture.Client.Create(ctx, pod))
 	}
 	if err != nil {
@@ -83,12 +80,12 @@ func TestNetworkConfigAndCleanup(t *testing.T) {
 	}
 
 	out := &strings.Builder{}
-	config, err := Config(ctx, p, target)
+	config, err := Config(ctx, p, plugintest.ClusterIn(t, p, childtest.Namespace))
 	if err := errors.Join(err, config.Render(out)); err != nil {
 		t.Fatal(err)
 	}
 	plugintest.Contains(t, out, "provider: host")
 
-	plugintest.Contains(t, fmt.Sprint(Cleanup(ctx, p, target)), "deleted: 1")
-	plugintest.Contains(t, fmt.Sprint(Cleanup(ctx, p, target)), "deleted: 0")
+	plugintest.Contains(t, fmt.Sprint(Cleanup(ctx, p, plugintest.ClusterIn(t, p, childtest.Namespace))), "deleted: 1")
+	plugintest.Contains(t, fmt.Sprint(Cleanup(ctx, p, plugintest.ClusterIn(t, p, childtest.Namespace))), "deleted: 0")
 }

@@ -30,11 +30,7 @@ func isReleased(entry *cephv1.LostNode, node *corev1.Node) bool {
 
 // Fence shows what would move off a node that is not Ready, requests its fence, and waits until its volumes
 // are released. The node's name confirms it.
-func Fence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, confirmation string) (none plugin.Outcome, _ error) {
-	cluster, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return none, err
-	}
+func Fence(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, name, confirmation string) (none plugin.Outcome, _ error) {
 	node, err := kube.Lookup[corev1.Node](ctx, p.Client, client.ObjectKey{Name: name})
 	if err != nil {
 		return none, plugin.Explain(err, "reading node "+name)
@@ -142,6 +138,14 @@ func addRequest(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ke
 	})
 }
 
+// describeOperatorsWork says what a request for a node waits for. entry is nil once status.lostNodes no longer has the node.
+func describeOperatorsWork(entry *cephv1.LostNode) string {
+	if entry == nil {
+		return "the operator to finish"
+	}
+	return "the operator: " + plugin.DescribeLostNode(entry)
+}
+
 // stillRequested returns the error of a failed wait. If the annotation still lists the node, it adds that the request can take effect later.
 func stillRequested(err error, c *cephv1.CephCluster, key, node string) error {
 	if !isRequested(c, key, node) {
@@ -153,13 +157,12 @@ func stillRequested(err error, c *cephv1.CephCluster, key, node string) error {
 // attachedVolumes describes the volumes that have a VolumeAttachment to a node, sorted: those that the cluster can
 // fence, and all others.
 func attachedVolumes(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, node string) (fenceable, others []string, _ error) {
-	operator, err := p.OperatorNamespaceOf(ctx, c.Namespace)
+	resolver, err := p.Consumers(ctx, c.Namespace)
 	if err != nil {
 		return nil, nil, err
 	}
 
 	canFence := map[string]bool{} // by the name of the PersistentVolume
-	resolver := consumers.Resolver{Live: p.Client, Namespace: c.Namespace, OperatorNamespace: operator}
 	err = resolver.EachVolume(ctx, func(pv *corev1.PersistentVolume, _ consumers.Location) { canFence[pv.Name] = plugin.CanFence(pv) })
 	if err != nil {
 		return nil, nil, plugin.Explain(err, "finding the cluster's volumes")

@@ -151,7 +151,7 @@ func TestFenceNode(t *testing.T) {
 			t.Parallel()
 			w := plugintest.NewWorld(t)
 			play(w, c.before, c.during)
-			w.ExpectRequest(key, c.wantAnnotation, c.want)(Fence(t.Context(), w.Plugin, w.Target(), "n1", "n1"))
+			w.ExpectRequest(key, c.wantAnnotation, c.want)(Fence(t.Context(), w.Plugin, w.LatestCluster(), "n1", "n1"))
 		})
 	}
 }
@@ -184,7 +184,7 @@ func TestUnfenceNode(t *testing.T) {
 			t.Parallel()
 			w := plugintest.NewWorld(t)
 			play(w, c.before, c.during)
-			w.ExpectRequest(key, c.wantAnnotation, c.want)(Unfence(t.Context(), w.Plugin, w.Target(), "n1", "n1"))
+			w.ExpectRequest(key, c.wantAnnotation, c.want)(Unfence(t.Context(), w.Plugin, w.LatestCluster(), "n1", "n1"))
 		})
 	}
 }
@@ -201,17 +201,17 @@ func TestFencingNeedsAConfirmation(t *testing.T) {
 		w.Plugin.Interactive = c.typed != ""
 
 		w.Plugin.In = strings.NewReader(c.typed)
-		w.ExpectRequest(names.FenceNodesAnnotation, c.wantAnnotation, c.want)(Fence(w.UntilWaiting(), w.Plugin, w.Target(), "n1", ""))
+		w.ExpectRequest(names.FenceNodesAnnotation, c.wantAnnotation, c.want)(Fence(w.UntilWaiting(), w.Plugin, w.LatestCluster(), "n1", ""))
 
 		w.Plugin.In = strings.NewReader(c.typed)
-		w.ExpectRequest(names.UnfenceNodesAnnotation, c.wantAnnotation, c.want)(Unfence(w.UntilWaiting(), w.Plugin, w.Target(), "n1", ""))
+		w.ExpectRequest(names.UnfenceNodesAnnotation, c.wantAnnotation, c.want)(Unfence(w.UntilWaiting(), w.Plugin, w.LatestCluster(), "n1", ""))
 	}
 }
 
 func TestUnfenceWarnsOfCorruption(t *testing.T) {
 	w := plugintest.NewWorld(t)
 	play(w, reported(cephv1.NodeFenced), nil)
-	w.ExpectRequest(names.UnfenceNodesAnnotation, "", "--confirm n1")(Unfence(t.Context(), w.Plugin, w.Target(), "n1", ""))
+	w.ExpectRequest(names.UnfenceNodesAnnotation, "", "--confirm n1")(Unfence(t.Context(), w.Plugin, w.LatestCluster(), "n1", ""))
 	if got := w.Out.String(); !strings.Contains(got, "corrupt them") || !strings.Contains(got, "10.0.0.1") {
 		t.Errorf("output = %q, want a warning of corruption that names the address", got)
 	}
@@ -284,7 +284,7 @@ func TestFenceShowsWhatMoves(t *testing.T) {
 		}})
 	}
 
-	w.ExpectRequest(names.FenceNodesAnnotation, "", "--confirm n1")(Fence(t.Context(), w.Plugin, w.Target(), "n1", ""))
+	w.ExpectRequest(names.FenceNodesAnnotation, "", "--confirm n1")(Fence(t.Context(), w.Plugin, w.LatestCluster(), "n1", ""))
 	const want = `These volumes can move once Ceph has blocklisted n1:
   PVC shop/block (pod db-0)
   PVC shop/files
@@ -302,9 +302,9 @@ WARNING: this cluster cannot fence these volumes, but the taint frees them too. 
 
 	// A deleted Node can still be fenced, because its attachments show that the name is right.
 	nodeDeleted(w)
-	w.ExpectRequest(names.FenceNodesAnnotation, "", "--confirm n1")(Fence(t.Context(), w.Plugin, w.Target(), "n1", ""))
+	w.ExpectRequest(names.FenceNodesAnnotation, "", "--confirm n1")(Fence(t.Context(), w.Plugin, w.LatestCluster(), "n1", ""))
 
 	// If the volumes cannot be listed, even a confirmed command makes no request.
 	w.Plugin.Client = withoutAttachments{w.Plugin.Client}
-	w.ExpectRequest(names.FenceNodesAnnotation, "", "listing VolumeAttachments")(Fence(t.Context(), w.Plugin, w.Target(), "n1", "n1"))
+	w.ExpectRequest(names.FenceNodesAnnotation, "", "listing VolumeAttachments")(Fence(t.Context(), w.Plugin, w.LatestCluster(), "n1", "n1"))
 }

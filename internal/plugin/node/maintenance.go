@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -18,11 +19,7 @@ import (
 )
 
 // StartMaintenance adds a node to those in maintenance, and waits until the operator keeps its OSDs from being marked out.
-func StartMaintenance(ctx context.Context, p *plugin.Plugin, target plugin.Target, node string) (none plugin.Outcome, _ error) {
-	cluster, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return none, err
-	}
+func StartMaintenance(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, node string) (none plugin.Outcome, _ error) {
 	if err := p.Client.Get(ctx, client.ObjectKey{Name: node}, &corev1.Node{}); err != nil {
 		return none, plugin.Explain(err, "reading node "+node)
 	}
@@ -31,7 +28,7 @@ func StartMaintenance(ctx context.Context, p *plugin.Plugin, target plugin.Targe
 	// An edit of an annotation does not change the generation, and the condition may already be True for another node.
 	// So only a change of its message shows that the operator has seen this node.
 	messageBefore := ""
-	err = p.Annotate(ctx, cluster, names.NodeMaintenanceAnnotation, func() string {
+	err := p.Annotate(ctx, cluster, names.NodeMaintenanceAnnotation, func() string {
 		nodes := downtime.Nodes(cluster)
 		if !slices.Contains(nodes, node) {
 			nodes = append(nodes, node)
@@ -57,16 +54,12 @@ func StartMaintenance(ctx context.Context, p *plugin.Plugin, target plugin.Targe
 }
 
 // StopMaintenance removes a node from those in maintenance.
-func StopMaintenance(ctx context.Context, p *plugin.Plugin, target plugin.Target, node string) (none plugin.Outcome, _ error) {
-	c, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return none, err
-	}
+func StopMaintenance(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, node string) (none plugin.Outcome, _ error) {
 	if nodes := downtime.Nodes(c); !slices.Contains(nodes, node) {
 		return plugin.Done("%s is not in maintenance; nodes that are: %s", node, cmp.Or(kit.Few(nodes), "none")), nil
 	}
 
-	err = p.Annotate(ctx, c, names.NodeMaintenanceAnnotation, func() string {
+	err := p.Annotate(ctx, c, names.NodeMaintenanceAnnotation, func() string {
 		return strings.Join(slices.DeleteFunc(downtime.Nodes(c), func(n string) bool { return n == node }), ",")
 	})
 	return plugin.Outcome{Message: node + " is no longer in maintenance", Notes: []string{fmt.Sprintf(

@@ -18,7 +18,7 @@ func TestNodeMaintenance(t *testing.T) {
 	nodeB := w.Namespace + "-b"
 
 	// A node that does not exist is refused.
-	w.ExpectRequest(key, "", "not found")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.Target(), nodeA))
+	w.ExpectRequest(key, "", "not found")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.LatestCluster(), nodeA))
 
 	// A condition that is already True for another node must not pass for the operator's answer.
 	w.Cluster.Status.Conditions = []cephv1.Condition{
@@ -31,10 +31,10 @@ func TestNodeMaintenance(t *testing.T) {
 	for _, name := range []string{nodeA, nodeB} {
 		w.Add(&corev1.Node{Name: name})
 	}
-	w.ExpectRequest(key, nodeA, "the operator to notice")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.Target(), nodeA))
-	w.ExpectRequest(key, nodeA+","+nodeB, "managePodBudgets is not set")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.Target(), nodeB))
+	w.ExpectRequest(key, nodeA, "the operator to notice")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.LatestCluster(), nodeA))
+	w.ExpectRequest(key, nodeA+","+nodeB, "managePodBudgets is not set")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.LatestCluster(), nodeB))
 
 	// Stopping removes only the named node. A second stop names those that remain.
-	w.ExpectRequest(key, nodeB, "no longer")(StopMaintenance(t.Context(), w.Plugin, w.Target(), nodeA))
-	w.ExpectRequest(key, nodeB, "nodes that are: "+nodeB)(StopMaintenance(t.Context(), w.Plugin, w.Target(), nodeA))
+	w.ExpectRequest(key, nodeB, "no longer")(StopMaintenance(t.Context(), w.Plugin, w.LatestCluster(), nodeA))
+	w.ExpectRequest(key, nodeB, "nodes that are: "+nodeB)(StopMaintenance(t.Context(), w.Plugin, w.LatestCluster(), nodeA))
 }

@@ -42,12 +42,7 @@ func GoneConfirmation(node string) string { return "yes-" + node + "-is-off-for-
 
 // Remove requests the removal of a node's OSDs and the move of its mons, or cancels both. A node that does not answer
 // is also declared gone, so that it is fenced and no fence remains.
-func Remove(ctx context.Context, p *plugin.Plugin, target plugin.Target, removal osd.Removal) error {
-	cluster, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return err
-	}
-
+func Remove(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, removal osd.Removal) error {
 	leaving, err := readLeavingNode(ctx, p, cluster, removal.Host)
 	if err != nil {
 		return err
@@ -283,10 +278,8 @@ func leftOnNode(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, le
 
 	entry := plugin.LostNode(c, leaving.name)
 	switch {
-	case isRequested(c, names.GoneNodesAnnotation, leaving.name) && entry != nil:
-		return "the operator: " + plugin.DescribeLostNode(entry), nil
 	case isRequested(c, names.GoneNodesAnnotation, leaving.name):
-		return "the operator to finish", nil
+		return describeOperatorsWork(entry), nil
 	case entry != nil && entry.State == cephv1.NodeFenced && leaving.unreachable():
 		return "the end of its fence: " + plugin.DescribeLostNode(entry), nil
 	}

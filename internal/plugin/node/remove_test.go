@@ -51,7 +51,7 @@ func TestWatchedNodeRemovalEndsWithTheMon(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
 
-			err := Remove(ctx, w.Plugin, w.Target(), osd.Removal{Host: "n1", Confirm: "yes-really-remove-node-n1", Watch: true})
+			err := Remove(ctx, w.Plugin, w.LatestCluster(), osd.Removal{Host: "n1", Confirm: "yes-really-remove-node-n1", Watch: true})
 			got := w.Out.String()
 			if err != nil {
 				got += err.Error()
@@ -95,7 +95,7 @@ func TestRemovingALostNodeSparesTheSuccessorWithItsHostname(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if err := Remove(t.Context(), w.Plugin, w.Target(), osd.Removal{Host: "a", Confirm: GoneConfirmation("a")}); err != nil {
+			if err := Remove(t.Context(), w.Plugin, w.LatestCluster(), osd.Removal{Host: "a", Confirm: GoneConfirmation("a")}); err != nil {
 				t.Fatal(err)
 			}
 
@@ -137,7 +137,7 @@ func TestRemove(t *testing.T) {
 		if step.removal.Host != "" {
 			remove = Remove
 		}
-		err := remove(t.Context(), w.Plugin, w.Target(), step.removal)
+		err := remove(t.Context(), w.Plugin, w.LatestCluster(), step.removal)
 
 		if got := w.Annotations()[names.RemoveAnnotation]; got != step.wantAnnotation || !strings.Contains(fmt.Sprint(err), step.wantErr) {
 			t.Errorf("%+v: annotation %q and error %v, want %q and %s", step.removal, got, err, step.wantAnnotation, step.wantErr)

@@ -12,11 +12,7 @@ import (
 )
 
 // Unfence requests the removal of a node's blocklist entries, and waits for the answer. The node's name confirms it.
-func Unfence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, confirmation string) (none plugin.Outcome, _ error) {
-	cluster, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return none, err
-	}
+func Unfence(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, name, confirmation string) (none plugin.Outcome, _ error) {
 	entry := plugin.LostNode(cluster, name)
 	if !mayHaveBlocklistEntries(entry) {
 		return none, fmt.Errorf("node %s is neither Fenced nor Blocklisted; `kubectl castellan -n %s status` lists the nodes that are", name, cluster.Namespace)
@@ -35,20 +31,18 @@ func Unfence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, 
 
 	before := *entry
 	lagPolls := 0
-	err = p.AwaitCluster(ctx, cluster, func(context.Context) (string, error) {
+	err := p.AwaitCluster(ctx, cluster, func(context.Context) (string, error) {
 		entry := plugin.LostNode(cluster, name)
 		unchanged := entry != nil && entry.State == before.State && entry.Reason == before.Reason
 
 		// A lost machine that has taken the name may get a fence of its own as soon as the earlier one is lifted.
 		lifted := !isBlocklisted(entry) || before.Reason == "NameReused"
 
-		// The order matters: the cases after the second apply only once the operator has removed the request.
+		// The order matters: the cases after the first apply only once the operator has removed the request.
 		// A node with an incomplete fence was not Blocklisted to begin with, so success also needs a change of its entry.
 		switch {
-		case isRequested(cluster, names.UnfenceNodesAnnotation, name) && entry != nil:
-			return "the operator: " + plugin.DescribeLostNode(entry), nil
 		case isRequested(cluster, names.UnfenceNodesAnnotation, name):
-			return "the operator to finish", nil
+			return describeOperatorsWork(entry), nil
 		case lifted && !unchanged:
 			return "", nil
 		case lagPolls < statusLagPolls:

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
@@ -42,10 +43,7 @@ func Set(ctx context.Context, p *plugin.Plugin, target plugin.Target, key, value
 
 	cm := &corev1.ConfigMap{Namespace: d.Namespace, Name: settings.ConfigMap}
 	_, err = controllerutil.CreateOrUpdate(ctx, p.Client, cm, func() error {
-		if cm.Data == nil {
-			cm.Data = map[string]string{}
-		}
-		cm.Data[key] = value
+		cm.Data = labels.Merge(cm.Data, labels.Set{key: value})
 		return nil
 	})
 	return plugin.Done("%s is %q in ConfigMap %s/%s", key, value, cm.Namespace, cm.Name), err

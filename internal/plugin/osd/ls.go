@@ -56,15 +56,7 @@ type ListedOSD struct {
 }
 
 // List joins the OSDs' Deployments and the nodes' reports with Ceph's view. It goes on if Ceph does not answer.
-func List(ctx context.Context, p *plugin.Plugin, target plugin.Target) (Listing, error) {
-	c, err := p.Cluster(ctx, target)
-	if err != nil {
-		return Listing{}, err
-	}
-	return listOf(ctx, p, c)
-}
-
-func listOf(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (Listing, error) {
+func List(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (Listing, error) {
 	objects, err := inventory.Read(ctx, p.Client, c.Namespace)
 	if err != nil {
 		return Listing{}, plugin.Explain(err, "reading the OSDs")

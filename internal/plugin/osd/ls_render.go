@@ -81,7 +81,7 @@ func (l Listing) writeProblems(page display.Page) {
 // showDisks prints the rows of "osd ls" for some OSDs to standard error, so that the user sees what a command is about
 // to act on. It returns the value of names.ReplaceSeenDownAnnotation for each of them that Ceph reports as down.
 func showDisks(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int) (map[int]string, error) {
-	list, err := listOf(ctx, p, c)
+	list, err := List(ctx, p, c)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -17,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -26,12 +26,7 @@ import (
 // RemoveStopped implements "rook purge-osd". It removes the OSDs in removal.IDs, which must not be running, and waits.
 // With removal.Force, an OSD whose data has nowhere to go is replaced instead; see replaceInstead.
 // It returns an error unless each OSD is gone or being replaced, so also if a removal is cancelled or ctx ends.
-func RemoveStopped(ctx context.Context, p *plugin.Plugin, target plugin.Target, removal Removal) (plugin.Outcome, error) {
-	cluster, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return plugin.Outcome{}, err
-	}
-
+func RemoveStopped(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, removal Removal) (plugin.Outcome, error) {
 	operatorNamespace, _ := p.OperatorNamespaceOf(ctx, cluster.Namespace) // see refuseStoppedOperator
 	if err := refuseStoppedOperator(ctx, p, operatorNamespace); err != nil {
 		return plugin.Outcome{}, err
@@ -42,7 +37,7 @@ func RemoveStopped(ctx context.Context, p *plugin.Plugin, target plugin.Target, 
 	toStderr.Out = cmp.Or(p.Err, io.Discard)
 	removal.Watch = true
 	removal.OnlyStopped = true
-	removeErr := Remove(ctx, &toStderr, target, removal)
+	removeErr := Remove(ctx, &toStderr, cluster, removal)
 	mayReplace := removal.Force && errors.Is(removeErr, errRefused)
 	if removeErr != nil && !mayReplace {
 		return plugin.Outcome{}, removeErr
@@ -91,11 +86,9 @@ func RemoveStopped(ctx context.Context, p *plugin.Plugin, target plugin.Target, 
 func Purge(ctx context.Context, p *plugin.Plugin, namespace string, r Removal) error {
 	var errs []error
 	requestedOn := map[int]types.UID{}
-	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
-	defer tick.Stop()
-
 	ids := slices.Compact(slices.Sorted(slices.Values(r.IDs)))
-	for {
+
+	for range p.Polls(ctx) {
 		// Poll each OSD, and drop those that are done or have failed.
 		ids = slices.DeleteFunc(ids, func(id int) bool {
 			message, done, err := purgeStep(ctx, p, namespace, id, r, requestedOn)
@@ -114,11 +107,9 @@ func Purge(ctx context.Context, p *plugin.Plugin, namespace string, r Removal) e
 		if len(ids) == 0 {
 			break
 		}
-		select {
-		case <-ctx.Done():
-			return errors.Join(append(errs, ctx.Err())...)
-		case <-tick.C:
-		}
+	}
+	if len(ids) > 0 {
+		return errors.Join(append(errs, ctx.Err())...)
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(requestedOn)) {
@@ -221,11 +212,7 @@ const acceptancePolls = 60
 // awaitAcceptance fails unless the operator accepts any replacement that is requested for an OSD. Rook's users wipe
 // the disk once a purge has succeeded, so it must not succeed while Ceph needs that disk.
 func awaitAcceptance(ctx context.Context, p *plugin.Plugin, namespace string, id int) error {
-	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
-	defer tick.Stop()
-
-	refusal := ""
-	for range acceptancePolls {
+	for poll := range p.Polls(ctx) {
 		o := OSD{ID: id, Deployment: &appsv1.Deployment{}}
 		if err := p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, o.Deployment); err != nil {
 			return client.IgnoreNotFound(err)
@@ -233,13 +220,10 @@ func awaitAcceptance(ctx context.Context, p *plugin.Plugin, namespace string, id
 		if !o.replaceRequested() || o.underway() {
 			return nil
 		}
-		refusal = o.annotation(names.ReplaceRefusedAnnotation)
-
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
+		if poll == acceptancePolls {
+			refusal := cmp.Or(o.annotation(names.ReplaceRefusedAnnotation), "the operator does not answer")
+			return fmt.Errorf("osd.%d: its replacement is requested but not accepted, so do not wipe its disk: %s", id, refusal)
 		}
 	}
-	return fmt.Errorf("osd.%d: its replacement is requested but not accepted, so do not wipe its disk: %s", id, cmp.Or(refusal, "the operator does not answer"))
+	return ctx.Err()
 }

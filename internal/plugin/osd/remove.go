@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -83,11 +84,7 @@ func (r Removal) Request(o OSD) (Request, error) {
 
 // Remove requests or cancels removals. It changes nothing if any of the OSDs is unknown or cannot
 // take the request.
-func Remove(ctx context.Context, p *plugin.Plugin, target plugin.Target, removal Removal) error {
-	cluster, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return err
-	}
+func Remove(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, removal Removal) error {
 	if err := Check(ctx, p, cluster, removal.IDs, removal.Request); err != nil {
 		return err
 	}
@@ -101,9 +98,5 @@ func Remove(ctx context.Context, p *plugin.Plugin, target plugin.Target, removal
 		}
 	}
 
-	submitted, err := Submit(ctx, p, cluster, removal.IDs, removal.Request)
-	if err != nil {
-		return err
-	}
-	return finish(ctx, p, cluster, submitted, removal.Watch)
+	return submitAndFollow(ctx, p, cluster, removal.IDs, removal.Request, removal.Watch)
 }

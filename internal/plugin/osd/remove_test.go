@@ -103,7 +103,7 @@ func TestPurgeRefusesAStoppedOperator(t *testing.T) {
 	removal := Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5"}
 	start := "kubectl -n " + w.Namespace + " scale deployment rook-ceph-operator --replicas=1"
 	plugintest.Contains(t, fmt.Sprint(Purge(ctx, w.Plugin, w.Namespace, removal)), start)
-	plugintest.Contains(t, fmt.Sprint(RemoveStopped(ctx, w.Plugin, w.Target(), removal)), start)
+	plugintest.Contains(t, fmt.Sprint(RemoveStopped(ctx, w.Plugin, w.LatestCluster(), removal)), start)
 	if request := w.Annotations()[names.RemoveAnnotation]; request != "" {
 		t.Errorf("the request %q is left, want none", request)
 	}
@@ -122,7 +122,7 @@ func TestRemoveStopped(t *testing.T) {
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		return fmt.Sprint(RemoveStopped(ctx, w.Plugin, w.Target(), Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5"}))
+		return fmt.Sprint(RemoveStopped(ctx, w.Plugin, w.LatestCluster(), Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5"}))
 	}
 	cancelRequest := func() error {
 		delete(w.OSD.Annotations, names.RemoveAnnotation)
@@ -168,7 +168,7 @@ func TestForcedPurgeWithoutRoomBecomesAReplacement(t *testing.T) {
 		})
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		_, err := RemoveStopped(ctx, w.Plugin, w.Target(), Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5", Force: true})
+		_, err := RemoveStopped(ctx, w.Plugin, w.LatestCluster(), Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5", Force: true})
 		cancel()
 
 		plugintest.Contains(t, fmt.Sprint(err), c.wantErr)

@@ -35,12 +35,8 @@ type ReplaceOptions struct {
 
 // Replace requests the replacement of the OSDs' disks. It changes nothing unless all of them can take the request, and
 // the user has confirmed it where that is needed.
-func Replace(ctx context.Context, p *plugin.Plugin, target plugin.Target, ids []int, opt ReplaceOptions) error {
-	cluster, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return err
-	}
-
+func Replace(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, ids []int, opt ReplaceOptions) error {
+	var err error
 	build := func(o OSD) (Request, error) { return RequestReplace(o, opt.With, opt.Consent) }
 	switch {
 	case opt.Metadata:
@@ -75,11 +71,7 @@ func Replace(ctx context.Context, p *plugin.Plugin, target plugin.Target, ids []
 		return err
 	}
 
-	submitted, err := Submit(ctx, p, cluster, ids, buildAndConfirm)
-	if err != nil {
-		return err
-	}
-	return finish(ctx, p, cluster, submitted, opt.Watch)
+	return submitAndFollow(ctx, p, cluster, ids, buildAndConfirm, opt.Watch)
 }
 
 // endangersOSD reports whether a request starts a replacement, adds a consent to it, or turns it into a rebuild on the

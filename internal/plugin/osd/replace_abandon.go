@@ -40,26 +40,18 @@ func RequestAbandon(o OSD) (Request, error) {
 }
 
 // Abandon requests the purge of a destroyed OSD that will not get a new disk. confirmation is the value of --confirm.
-func Abandon(ctx context.Context, p *plugin.Plugin, target plugin.Target, id int, confirmation string, follow bool) error {
-	c, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return err
-	}
-
+func Abandon(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, id int, confirmation string, follow bool) error {
 	// Submit builds the request again after a conflict, and the user must be asked only once.
 	confirm := sync.OnceValue(func() error {
 		what := fmt.Sprintf("osd.%d will be permanently purged from Ceph; its disk cannot be replaced afterwards", id)
 		return p.Confirm(what, spec.AbandonConfirmation(id), confirmation)
 	})
-	submitted, err := Submit(ctx, p, c, []int{id}, func(o OSD) (Request, error) {
+	buildAndConfirm := func(o OSD) (Request, error) {
 		r, err := RequestAbandon(o)
 		if err != nil || r.Empty() {
 			return r, err
 		}
 		return r, confirm()
-	})
-	if err != nil {
-		return err
 	}
-	return finish(ctx, p, c, submitted, follow)
+	return submitAndFollow(ctx, p, c, []int{id}, buildAndConfirm, follow)
 }

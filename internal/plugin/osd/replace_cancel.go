@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -41,12 +42,7 @@ func RequestCancel(o OSD) (Request, error) {
 
 // CancelReplacement withdraws the request for an OSD. If its metadata device is being replaced, it also withdraws
 // the requests of the other OSDs on that device.
-func CancelReplacement(ctx context.Context, p *plugin.Plugin, target plugin.Target, id int, follow bool) error {
-	c, err := p.ManagedCluster(ctx, target)
-	if err != nil {
-		return err
-	}
-
+func CancelReplacement(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, id int, follow bool) error {
 	all, err := onMetadataDevice(ctx, p, c, id)
 	if err != nil {
 		return err
@@ -61,9 +57,5 @@ func CancelReplacement(ctx context.Context, p *plugin.Plugin, target plugin.Targ
 		}
 	}
 
-	submitted, err := Submit(ctx, p, c, append(ids, id), RequestCancel)
-	if err != nil {
-		return err
-	}
-	return finish(ctx, p, c, submitted, follow)
+	return submitAndFollow(ctx, p, c, append(ids, id), RequestCancel, follow)
 }

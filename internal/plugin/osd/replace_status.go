@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -38,19 +39,19 @@ func (r Replacements) Render(out io.Writer) error {
 	}
 
 	// Entries that are alike are listed in the paragraph of the first of them. With -o wide, each has its own.
-	for i, first := range entries {
-		isAlike := func(other cephv1.OSDReplacement) bool { return !page.Wide() && alike(first, other) }
-		if slices.ContainsFunc(entries[:i], isAlike) {
-			continue
+	paragraphOf := func(i int) string {
+		if page.Wide() || needsOwnParagraph(entries[i]) {
+			return strconv.Itoa(i)
+		}
+		return fmt.Sprintf("%q", []any{entries[i].Node, phaseText(entries[i]), entries[i].WaitingFor, entries[i].Remedy})
+	}
+	for _, alike := range plugin.Group(entries, paragraphOf) {
+		var ids []int
+		for _, entry := range alike {
+			ids = append(ids, entry.ID)
 		}
 
-		ids := []int{first.ID}
-		for _, other := range entries[i+1:] {
-			if isAlike(other) {
-				ids = append(ids, other.ID)
-			}
-		}
-
+		first := alike[0]
 		page.Paragraph()
 		writeEntry(page, r.cluster, first, ids, lasted(first, r.now))
 		writeDetails(page.Indented(), first)
@@ -58,11 +59,9 @@ func (r Replacements) Render(out io.Writer) error {
 	return page.Err()
 }
 
-// alike reports whether one paragraph says all that there is to say about two entries.
-func alike(a, b cephv1.OSDReplacement) bool {
-	sameState := a.Node == b.Node && phaseText(a) == phaseText(b) && a.WaitingFor == b.WaitingFor && slices.Equal(a.Remedy, b.Remedy)
-	hasFigures := a.Progress != "" || b.Progress != "" || a.Forecast != nil || b.Forecast != nil
-	return sameState && !hasFigures && a.Phase != cephv1.OSDReplacementRefused
+// needsOwnParagraph reports whether an entry has figures or a command that apply to its OSD alone.
+func needsOwnParagraph(entry cephv1.OSDReplacement) bool {
+	return entry.Progress != "" || entry.Forecast != nil || entry.Phase == cephv1.OSDReplacementRefused
 }
 
 // writeEntry writes the phase of the OSDs with these IDs, followed by suffix, and below it what they wait for.

@@ -18,7 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
-	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
@@ -129,21 +128,16 @@ func TestRace(t *testing.T) {
 	}
 }
 
-// Replace changes nothing if one of the OSDs, or the cluster, does not exist.
+// Replace changes nothing if one of the OSDs does not exist.
 func TestNoSuchOSD(t *testing.T) {
 	w := plugintest.NewWorld(t)
 
-	err := Replace(t.Context(), w.Plugin, w.Target(), []int{5, 7}, ReplaceOptions{Confirm: "yes-really-replace-osd-5,7"})
+	err := Replace(t.Context(), w.Plugin, w.LatestCluster(), []int{5, 7}, ReplaceOptions{Confirm: "yes-really-replace-osd-5,7"})
 	if err == nil || !strings.Contains(err.Error(), "no osd.7") || !strings.Contains(err.Error(), "OSDs there: 5") {
 		t.Errorf("the error is %v, want it to say that there is no osd.7, and to list osd.5", err)
 	}
 	if got := w.Annotations()[names.ReplaceAnnotation]; got != "" {
 		t.Errorf("osd.5 has the request %q, want none because osd.7 cannot take one", got)
-	}
-
-	err = Replace(t.Context(), w.Plugin, plugin.Target{Namespace: "default", Explicit: true}, []int{5}, ReplaceOptions{})
-	if want := "no CephCluster in namespace default"; err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("the error is %v, want one with %q", err, want)
 	}
 }
 
@@ -285,7 +279,7 @@ func TestRequestForAMetadataDevice(t *testing.T) {
 	}
 
 	opt := ReplaceOptions{Metadata: true, Consent: spec.AcceptLoss}
-	if err := Replace(t.Context(), w.Plugin, w.Target(), []int{5}, opt); err == nil {
+	if err := Replace(t.Context(), w.Plugin, w.LatestCluster(), []int{5}, opt); err == nil {
 		t.Error("the loss was accepted without a confirmation")
 	}
 	expect("unconfirmed")
@@ -293,14 +287,14 @@ func TestRequestForAMetadataDevice(t *testing.T) {
 	var shown strings.Builder
 	w.Plugin.Err = &shown
 	opt.Confirm = spec.AcceptLoss.Added(spec.MetadataConfirmation(5))
-	if err := Replace(t.Context(), w.Plugin, w.Target(), []int{5}, opt); err != nil {
+	if err := Replace(t.Context(), w.Plugin, w.LatestCluster(), []int{5}, opt); err != nil {
 		t.Fatal(err)
 	}
 	expect("confirmed", spec.AcceptLoss.Added(spec.MetadataConfirmation(5)), spec.AcceptLoss.Added(spec.MetadataConfirmation(6)))
 	plugintest.Contains(t, &shown, "HDD5", "HDD6", "metadata device to replace: serial FAST")
 
 	const follow = false
-	if err := CancelReplacement(t.Context(), w.Plugin, w.Target(), 5, follow); err != nil {
+	if err := CancelReplacement(t.Context(), w.Plugin, w.LatestCluster(), 5, follow); err != nil {
 		t.Fatal(err)
 	}
 	expect("cancelled")

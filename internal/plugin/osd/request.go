@@ -16,12 +16,14 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -51,10 +53,7 @@ func (r Request) Empty() bool { return len(r.Set) == 0 && len(r.Remove) == 0 }
 
 // apply makes the change on a Deployment.
 func (r Request) apply(m *metav1.ObjectMeta) {
-	if m.Annotations == nil {
-		m.Annotations = map[string]string{}
-	}
-	maps.Copy(m.Annotations, r.Set)
+	m.Annotations = labels.Merge(m.Annotations, r.Set)
 	for _, k := range r.Remove {
 		delete(m.Annotations, k)
 	}
@@ -215,9 +214,6 @@ func JoinIDs(ids []int, separator string) string {
 	return strings.Join(texts, separator)
 }
 
-// maxSubmitAttempts limits the attempts after update conflicts.
-const maxSubmitAttempts = 5
-
 // Submit builds a request for each OSD from its current state, applies it and prints its message. It returns the
 // requests by ID.
 func Submit(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int, build func(OSD) (Request, error)) (map[int]Request, error) {
@@ -236,26 +232,20 @@ func Submit(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []
 }
 
 // submitOne builds the request again after a conflict, because the OSD may no longer be able to take it.
-func submitOne(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, id int, build func(OSD) (Request, error)) (Request, error) {
-	for attempt := 1; ; attempt++ {
+func submitOne(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, id int, build func(OSD) (Request, error)) (request Request, _ error) {
+	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		o, err := existingOSD(ctx, p, c, id)
 		if err != nil {
-			return Request{}, err
-		}
-		r, err := build(o)
-		if err != nil || r.Empty() {
-			return r, err
+			return err
 		}
 
-		err = patch(ctx, p, o.Deployment, r)
-		if apierrors.IsConflict(err) && attempt < maxSubmitAttempts {
-			continue
+		request, err = build(o)
+		if err != nil || request.Empty() {
+			return err
 		}
-		if err != nil {
-			return Request{}, plugin.Explain(err, "changing the annotations of the Deployment "+o.Deployment.Name)
-		}
-		return r, nil
-	}
+		return plugin.Explain(patch(ctx, p, o.Deployment, request), "changing the annotations of the Deployment "+o.Deployment.Name)
+	})
+	return request, err
 }
 
 // Check returns an error unless each of the OSDs can take its request. It changes nothing.
@@ -277,7 +267,5 @@ func osdNames(ids []int) string { return "osd." + JoinIDs(ids, ", osd.") }
 
 // patch updates annotations with optimistic locking.
 func patch(ctx context.Context, p *plugin.Plugin, d *appsv1.Deployment, r Request) error {
-	changed := d.DeepCopy()
-	r.apply(&changed.ObjectMeta)
-	return p.Client.Patch(ctx, changed, client.MergeFromWithOptions(d, client.MergeFromWithOptimisticLock{}))
+	return cli.Patch(ctx, p.Client, d.DeepCopy(), func(changed *appsv1.Deployment) { r.apply(&changed.ObjectMeta) })
 }

@@ -174,19 +174,15 @@ func Follow(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, submit
 		}
 	}
 
-	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
-	defer tick.Stop()
-	for {
+	for range p.Polls(ctx) {
 		w.poll(ctx)
 		if len(w.unfinished) == 0 || w.log.Err() != nil {
 			return errors.Join(append(w.failures, w.log.End())...)
 		}
-
-		if !p.NextPoll(ctx, tick) {
-			writeStatusCommand(w.log.Page(), "Follow it with:", c)
-			return errors.Join(append(w.failures, w.log.End(), plugin.StoppedWatching(ctx))...)
-		}
 	}
+
+	writeStatusCommand(w.log.Page(), "Follow it with:", c)
+	return errors.Join(append(w.failures, w.log.End(), plugin.StoppedWatching(ctx))...)
 }
 
 // watch is the state of Follow.
@@ -282,8 +278,12 @@ func (w *watch) show(id int, progress Progress) {
 	}
 }
 
-// finish ends a command that has submitted requests. It follows them, or says how the user can.
-func finish(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, submitted map[int]Request, follow bool) error {
+// submitAndFollow submits a request for each OSD. It then follows the requests or, without follow, says how the user can.
+func submitAndFollow(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int, build func(OSD) (Request, error), follow bool) error {
+	submitted, err := Submit(ctx, p, c, ids, build)
+	if err != nil {
+		return err
+	}
 	if follow {
 		return Follow(ctx, p, c, submitted)
 	}

@@ -169,7 +169,7 @@ func TestWatchedReplacement(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 
-	if err := Replace(ctx, w.Plugin, w.Target(), []int{5}, ReplaceOptions{Confirm: spec.Confirmation(5), Watch: true}); err != nil {
+	if err := Replace(ctx, w.Plugin, w.LatestCluster(), []int{5}, ReplaceOptions{Confirm: spec.Confirmation(5), Watch: true}); err != nil {
 		t.Fatal(err)
 	}
 

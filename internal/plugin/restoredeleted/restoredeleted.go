@@ -233,7 +233,7 @@ func (u *undo) readResources(ctx context.Context) ([]*resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	crds, err := u.list(ctx, "", schema.FromAPIVersionAndKind("apiextensions.k8s.io/v1", crdKind))
+	crds, err := u.p.Objects(ctx, "", schema.FromAPIVersionAndKind("apiextensions.k8s.io/v1", crdKind))
 	if err != nil && !apierrors.IsForbidden(err) {
 		return nil, err
 	}
@@ -273,11 +273,11 @@ func (u *undo) ofCluster(all []*resource) func(*resource) bool {
 
 // listEverywhere lists the kinds in all namespaces or, for a user who may not, in the command's.
 func (u *undo) listEverywhere(ctx context.Context, kinds []schema.GroupVersionKind) ([]*resource, error) {
-	all, err := u.list(ctx, "", kinds...)
+	all, err := u.p.Objects(ctx, "", kinds...)
 	if !apierrors.IsForbidden(err) {
 		return all, err
 	}
-	return u.list(ctx, u.namespace, slices.DeleteFunc(kinds, func(k schema.GroupVersionKind) bool { return k.Kind == bucketKind })...)
+	return u.p.Objects(ctx, u.namespace, slices.DeleteFunc(kinds, func(k schema.GroupVersionKind) bool { return k.Kind == bucketKind })...)
 }
 
 // clusterNamespaceOf returns the namespace of the cluster that a resource names from outside, or "".
@@ -291,18 +291,6 @@ func clusterNamespaceOf(obj *resource) string {
 // claimOf returns the claim of an ObjectBucket as kit.Name does.
 func claimOf(ob *resource) string {
 	return claimKind + " " + fieldpath.String(ob, "spec", "claimRef", "namespace") + "/" + fieldpath.String(ob, "spec", "claimRef", "name")
-}
-
-// list is like Plugin.Objects, but also ignores a kind whose CRD has disappeared while the command runs.
-func (u *undo) list(ctx context.Context, namespace string, kinds ...schema.GroupVersionKind) (all []*resource, _ error) {
-	for _, kind := range kinds {
-		objects, err := u.p.Objects(ctx, namespace, kind)
-		if err != nil && !apierrors.IsNotFound(err) {
-			return nil, err
-		}
-		all = append(all, objects...)
-	}
-	return all, nil
 }
 
 // begin checks, confirms and saves the restorations that no earlier run has saved. confirm is the value of --confirm.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -23,13 +22,13 @@ import (
 
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/kit/recreate"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/recovery"
 )
 
 const (
@@ -185,7 +184,7 @@ func (u *undo) readPossibleDependents(ctx context.Context) (byNamespace map[stri
 		if _, listed := byNamespace[namespace]; listed {
 			continue
 		}
-		byNamespace[namespace], err = u.list(ctx, namespace, kinds...)
+		byNamespace[namespace], err = u.p.Objects(ctx, namespace, kinds...)
 		if err != nil {
 			return nil, err
 		}
@@ -410,7 +409,7 @@ func (u *undo) reattach(ctx context.Context) error {
 
 	var buckets []*resource
 	if slices.ContainsFunc(u.restorations, func(r *restoration) bool { return r.Old.GetKind() == claimKind }) {
-		buckets, err = u.list(ctx, "", bucketv1alpha1.SchemeGroupVersion.WithKind(bucketKind))
+		buckets, err = u.p.Objects(ctx, "", bucketv1alpha1.SchemeGroupVersion.WithKind(bucketKind))
 		if err != nil {
 			return err
 		}
@@ -432,10 +431,8 @@ func (u *undo) reattach(ctx context.Context) error {
 
 // referToNew changes a dependent of the old resource, or the ObjectBucket of a claim.
 func (r *restoration) referToNew(obj *resource) error {
-	oldUID := string(r.Old.GetUID())
-	newUID := string(r.created.GetUID())
 	if obj.GetKind() == bucketKind {
-		return unstructured.SetNestedField(obj.Object, newUID, "spec", "claimRef", "uid")
+		return unstructured.SetNestedField(obj.Object, string(r.created.GetUID()), "spec", "claimRef", "uid")
 	}
 
 	flags := r.Owned[describe(obj)]
@@ -445,12 +442,7 @@ func (r *restoration) referToNew(obj *resource) error {
 	}
 	others := slices.DeleteFunc(obj.GetOwnerReferences(), func(other metav1.OwnerReference) bool { return r.refersToOld(other) || other.UID == ref.UID })
 	obj.SetOwnerReferences(append(others, ref))
-
-	// A ConfigMap in which the operator keeps state for a resource (package record) holds its owner's UID, and is valid only with it.
-	if text := fieldpath.String(obj, "data", record.DataKey); text != "" && obj.GetKind() == "ConfigMap" {
-		text = strings.ReplaceAll(text, strconv.Quote(oldUID), strconv.Quote(newUID))
-		return unstructured.SetNestedField(obj.Object, text, "data", record.DataKey)
-	}
+	recovery.MoveRecord(obj, r.Old.GetUID(), ref.UID)
 	return nil
 }
 

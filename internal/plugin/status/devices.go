@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 	"github.com/castellan-storage/castellan/internal/plugin/osd"
 )
 
@@ -177,14 +178,14 @@ func describeDisks(nodes []NodeDevices) string {
 	return text
 }
 
-func deviceRows(nodes []NodeDevices) (rows [][]string) {
+func deviceRows(nodes []NodeDevices) (rows []display.Row) {
 	for _, n := range nodes {
 		for _, d := range n.Devices {
 			isUsed := "no"
 			if used(d) {
 				isUsed = "yes"
 			}
-			rows = append(rows, []string{n.Node, d.Path, plugin.Size(d.Size), plugin.Dash(string(d.Type)), isUsed, string(d.Reason), d.Message})
+			rows = append(rows, display.Row{Cells: []string{n.Node, d.Path, plugin.Size(d.Size), plugin.Dash(string(d.Type)), isUsed, string(d.Reason), d.Message}})
 		}
 	}
 	return rows

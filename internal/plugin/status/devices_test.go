@@ -56,7 +56,7 @@ func TestDevicesAgreeWithCeph(t *testing.T) {
 
 			v.MatchDevices(cephosd.Map{OSDs: c.inCeph}, cephosd.Usage{Nodes: []cephosd.NodeUsage{{ID: 4, KB: c.sizeGiB << 20}}})
 
-			row := deviceRows(v.Nodes)[0]
+			row := deviceRows(v.Nodes)[0].Cells
 			const sizeColumn, usedColumn = 2, 4
 			if got := row[sizeColumn] + " " + strings.Join(row[usedColumn:], " "); got != c.want {
 				t.Errorf("the row is %q, want %q", got, c.want)

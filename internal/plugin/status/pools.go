@@ -32,15 +32,15 @@ func (v *View) ReadPromises(ctx context.Context, p *plugin.Plugin) {
 // writePools lists the pools, and those that have promised more than they can hold. Most pools of a cluster share their failure
 // domains, so the pools with the same outlook go together, and only the first of them says it.
 func (v View) writePools(page display.Page) {
-	var table [][]string
+	var table []display.Row
 	for _, alike := range plugin.Group(v.Pools, func(i int) string { return v.Pools[i].Recovery.String() }) {
 		outlook := alike[0].Recovery.String()
 		for _, p := range alike {
-			table = append(table, []string{p.Name, kit.Bytes(float64(p.Stored)), kit.Bytes(float64(p.Free)), outlook})
+			table = append(table, display.Row{Cells: []string{p.Name, kit.Bytes(float64(p.Stored)), kit.Bytes(float64(p.Free)), outlook}})
 			outlook = "the same"
 		}
 	}
-	writeTable(page, "Pools", table, "NAME", "STORED", "USABLE", "LARGEST FAILURE DOMAIN")
+	page.TableSection("Pools", display.Columns("NAME", "STORED", "USABLE", "LARGEST FAILURE DOMAIN"), table)
 
 	var overcommitted []string
 	for _, p := range v.Pools {

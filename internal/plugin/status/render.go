@@ -39,16 +39,16 @@ func (v View) Render(out io.Writer) error {
 
 	// A problem usually holds up an upgrade, so the stages' times would mean little.
 	if v.Diagnosis.State != why.Problem || page.Wide() {
-		writeTable(page, "Upgrade", upgradeRows(v.Upgrade), "DAEMONS", "NEW IMAGE", "TIME LEFT")
+		page.TableSection("Upgrade", display.Columns("DAEMONS", "NEW IMAGE", "TIME LEFT"), upgradeRows(v.Upgrade))
 	}
 	if v.AllPools || page.Wide() {
 		v.writePools(page)
 	}
 	if v.AllDevices || page.Wide() {
-		writeTable(page, "Devices", deviceRows(v.Nodes), "NODE", "DEVICE", "SIZE", "TYPE", "USED", "REASON", "WHY")
+		page.TableSection("Devices", display.Columns("NODE", "DEVICE", "SIZE", "TYPE", "USED", "REASON", "WHY"), deviceRows(v.Nodes))
 	}
 	if page.Wide() {
-		writeTable(page, "CSI drivers", driverRows(v.Drivers), "NAME", "PHASE", "CONTROLLER", "NODES", "MESSAGE")
+		page.TableSection("CSI drivers", display.Columns("NAME", "PHASE", "CONTROLLER", "NODES", "MESSAGE"), driverRows(v.Drivers))
 	}
 
 	if !brief {
@@ -100,19 +100,6 @@ func (v View) writeDiagnosis(page display.Page, limit int) {
 		page.Command("kubectl castellan -n " + v.Cluster.Namespace + " why cluster")
 	}
 	v.Diagnosis.WriteUnchecked(page)
-}
-
-// writeTable writes a section with a table, if there are rows.
-func writeTable(page display.Page, heading string, cells [][]string, columns ...string) {
-	if len(cells) == 0 {
-		return
-	}
-
-	rows := make([]display.Row, len(cells))
-	for i := range cells {
-		rows[i].Cells = cells[i]
-	}
-	page.Section(heading).Table(display.Columns(columns...), rows)
 }
 
 // figuresAreCurrent reports whether the figures about Ceph describe the present. They do not if the operator is down, Ceph did not
@@ -287,10 +274,10 @@ func (v View) upgradeFields() []display.Field {
 	return []display.Field{{Label: "Upgrade", Value: progress + ", " + left + " if nothing holds it up"}}
 }
 
-func driverRows(list []csiv1.Driver) (rows [][]string) {
+func driverRows(list []csiv1.Driver) (rows []display.Row) {
 	for _, d := range list {
 		s := d.Status
-		rows = append(rows, []string{d.Name, plugin.Dash(s.Phase), podCount(s.ControllerPlugin), podCount(s.NodePlugin), s.Message})
+		rows = append(rows, display.Row{Cells: []string{d.Name, plugin.Dash(s.Phase), podCount(s.ControllerPlugin), podCount(s.NodePlugin), s.Message}})
 	}
 	return rows
 }

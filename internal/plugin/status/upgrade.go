@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 // settled reports whether the CephCluster's own daemons match its newest spec.
@@ -67,13 +68,13 @@ func upgradeLine(stages []rollout.Stage) (progress, left string) {
 
 func stageName(s rollout.Stage) string { return strings.TrimSpace(string(s.Type) + " " + s.Owner) }
 
-func upgradeRows(stages []rollout.Stage) (rows [][]string) {
+func upgradeRows(stages []rollout.Stage) (rows []display.Row) {
 	for _, s := range stages {
 		left := "-"
 		if s.Time > 0 {
 			left = rollout.About(s.Time)
 		}
-		rows = append(rows, []string{stageName(s), fmt.Sprintf("%d of %d", s.Done, s.Done+s.Left), left})
+		rows = append(rows, display.Row{Cells: []string{stageName(s), fmt.Sprintf("%d of %d", s.Done, s.Done+s.Left), left}})
 	}
 	return rows
 }

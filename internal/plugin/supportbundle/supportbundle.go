@@ -37,7 +37,6 @@ import (
 )
 
 const (
-	pageSize   = 500
 	logWorkers = 8
 	// logTimeout ends the wait for a node that does not answer.
 	logTimeout = 20 * time.Second
@@ -218,24 +217,15 @@ func (c *collector) collectObjects(ctx context.Context, namespaces []string) {
 
 // collectKind adds a document for each relevant object of a kind. A namespace of "" stands for all.
 func (c *collector) collectKind(ctx context.Context, gvk schema.GroupVersionKind, namespace string) {
-	for next := ""; ; {
-		page := &unstructured.UnstructuredList{}
-		page.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
-		err := c.Client.List(ctx, page, client.InNamespace(namespace), client.Limit(pageSize), client.Continue(next))
-		if kube.IgnoreUninstalled(err) != nil {
-			c.recordMissing(path.Join("objects", namespace, gvk.Kind), err)
+	list := &unstructured.UnstructuredList{}
+	list.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
+	err := kube.Each(ctx, c.Client, list, func(obj *unstructured.Unstructured) {
+		if relevant(gvk.Kind, *obj) {
+			c.addDocument(path.Join("objects", obj.GetNamespace(), gvk.Kind, obj.GetName()+".json"), obj.Object, nil)
 		}
-
-		for _, obj := range page.Items {
-			if relevant(gvk.Kind, obj) {
-				c.addDocument(path.Join("objects", obj.GetNamespace(), gvk.Kind, obj.GetName()+".json"), obj.Object, nil)
-			}
-		}
-
-		next = page.GetContinue()
-		if next == "" {
-			return
-		}
+	}, client.InNamespace(namespace))
+	if kube.IgnoreUninstalled(err) != nil {
+		c.recordMissing(path.Join("objects", namespace, gvk.Kind), err)
 	}
 }
 

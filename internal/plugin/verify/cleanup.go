@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -141,16 +141,11 @@ func (r *run) removeRest(ctx context.Context) (pending string, _ error) {
 // deleteCopies deletes this run's copies of the classes of one kind. The copies of other runs have the same label, and
 // another owner.
 func (r *run) deleteCopies(ctx context.Context, list client.ObjectList) error {
-	if err := r.Client.List(ctx, list, client.MatchingLabels{appLabel: app}); kube.IgnoreUninstalled(err) != nil {
-		return err
-	}
-
-	items, err := meta.ExtractList(list)
-	for _, item := range items {
-		class := item.(client.Object)
-		if owners := class.GetOwnerReferences(); len(owners) > 0 && owners[0].UID == r.namespace.UID {
-			err = errors.Join(err, client.IgnoreNotFound(r.Client.Delete(ctx, class)))
+	var failures error
+	err := kube.Each(ctx, r.Client, list, func(class client.Object) {
+		if slices.ContainsFunc(class.GetOwnerReferences(), func(owner metav1.OwnerReference) bool { return owner.UID == r.namespace.UID }) {
+			failures = errors.Join(failures, client.IgnoreNotFound(r.Client.Delete(ctx, class)))
 		}
-	}
-	return err
+	}, client.MatchingLabels{appLabel: app})
+	return errors.Join(kube.IgnoreUninstalled(err), failures)
 }

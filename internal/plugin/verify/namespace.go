@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/recovery"
 )
 
 // The namespace of a run and its copies of classes have the label appLabel=app.
@@ -36,20 +37,16 @@ func readImage(ctx context.Context, p *plugin.Plugin, target plugin.Target) (ima
 		return image{}, err
 	}
 
-	var found image
-	for _, c := range pod.Spec.Containers {
-		if c.Name != plugin.OperatorName {
-			continue
-		}
-		found = image{name: c.Image, pullPolicy: c.ImagePullPolicy}
-		for _, variable := range c.Env {
-			if variable.Name == "CASTELLAN_NODE_IMAGE" {
-				found.name = cmp.Or(variable.Value, c.Image)
-			}
-		}
+	container, err := recovery.OperatorContainer(pod)
+	if err != nil {
+		return image{}, err
 	}
-	if found.name == "" {
-		return image{}, fmt.Errorf("pod %s/%s has no container %s, whose image the checks use", pod.Namespace, pod.Name, plugin.OperatorName)
+
+	found := image{name: container.Image, pullPolicy: container.ImagePullPolicy}
+	for _, variable := range container.Env {
+		if variable.Name == "CASTELLAN_NODE_IMAGE" {
+			found.name = cmp.Or(variable.Value, container.Image)
+		}
 	}
 
 	for _, ref := range pod.Spec.ImagePullSecrets {

@@ -53,27 +53,20 @@ func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string
 	}
 	request := string(keys[layout.requestKey])
 
-	loss, err := c.checkUnused(ctx, entry, request)
+	err = c.p.ConfirmChecked(plugin.ConfirmDelete, confirm, func() (string, error) {
+		loss, err := c.checkUnused(ctx, entry, request)
+		if err != nil {
+			return "", err
+		}
+		if err := c.checkJournal(entry, keys); err != nil {
+			return "", err
+		}
+
+		what := fmt.Sprintf("This removes %s; %d Kubernetes cluster(s) were searched for users", loss, 1+len(c.p.OtherClusters))
+		return what, c.checkGroup(ctx, entry)
+	})
 	if err != nil {
 		return none, err
-	}
-	if err := c.checkJournal(entry, keys); err != nil {
-		return none, err
-	}
-	if err := c.checkGroup(ctx, entry); err != nil {
-		return none, err
-	}
-
-	what := fmt.Sprintf("This removes %s; %d Kubernetes cluster(s) were searched for users", loss, 1+len(c.Consumers))
-	if err := c.p.Confirm(what, plugin.ConfirmDelete, confirm); err != nil {
-		return none, err
-	}
-
-	// The prompt may have been open for long, and something may have begun to use the data meanwhile.
-	if confirm == "" {
-		if _, err := c.checkUnused(ctx, entry, request); err != nil {
-			return none, err
-		}
 	}
 
 	if err := c.removeExport(ctx, string(keys["csi.nfs.cluster"]), object); err != nil {

@@ -43,8 +43,6 @@ const (
 type Scope struct {
 	// Filesystem may be "" for all. RadosNamespace holds CSI's journal.
 	Filesystem, Group, RadosNamespace string
-	// Consumers are further Kubernetes clusters that use the storage.
-	Consumers []*plugin.Plugin
 }
 
 // Entry is a subvolume, or one of its snapshots.
@@ -118,11 +116,7 @@ type CephFS struct {
 }
 
 // OpenCephFS fails if the scope has no filesystem.
-func OpenCephFS(ctx context.Context, p *plugin.Plugin, target plugin.Target, scope Scope) (*CephFS, error) {
-	cluster, err := p.Cluster(ctx, target)
-	if err != nil {
-		return nil, err
-	}
+func OpenCephFS(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, scope Scope) (*CephFS, error) {
 	operator, err := p.Connect(ctx, cluster.Namespace)
 	if err != nil {
 		return nil, err
@@ -130,7 +124,7 @@ func OpenCephFS(ctx context.Context, p *plugin.Plugin, target plugin.Target, sco
 
 	c := &CephFS{Scope: scope, Close: operator.Close, p: p, cluster: cluster, ceph: operator.Ceph(cluster.Namespace)}
 	c.omaps = operator.Omaps(cluster.Namespace)
-	c.search = newSearch(p, operator, cluster, scope.Consumers)
+	c.search = newSearch(p, operator, cluster)
 	all, err := fs.New(c.ceph).List(ctx)
 	if err != nil {
 		c.Close()

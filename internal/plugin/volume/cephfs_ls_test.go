@@ -3,8 +3,6 @@ package volume
 import (
 	"strings"
 	"testing"
-
-	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // Another Kubernetes cluster uses this Ceph. `volume ls` calls its subvolume unknown, and `subvolume ls --stale` must agree.
@@ -18,7 +16,7 @@ func TestSubvolumeOfAnotherClusterIsNotStale(t *testing.T) {
 		t.Fatalf("control: volume ls has %+v, %v", listing.Volumes, err)
 	}
 
-	c, err := OpenCephFS(t.Context(), s.p, plugin.Target{Namespace: "rook-ceph"}, Scope{Group: "csi", RadosNamespace: "csi"})
+	c, err := OpenCephFS(t.Context(), s.p, s.cluster(), Scope{Group: "csi", RadosNamespace: "csi"})
 	must(t, err)
 	defer c.Close()
 	entries, err := c.Subvolumes(t.Context(), true)

@@ -78,8 +78,6 @@ type Row struct {
 type Query struct {
 	// Target selects the cluster. An explicit namespace other than the cluster's selects the PVCs of that namespace.
 	plugin.Target
-	// Consumers are further Kubernetes clusters that use the storage.
-	Consumers []*plugin.Plugin
 	// AllNamespaces selects the PVCs of all namespaces, whatever the Target is.
 	AllNamespaces bool
 	// OnlyDeleted selects the volumes that can be undeleted.
@@ -146,7 +144,7 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 	if cephErr == nil {
 		defer operator.Close()
 		l.operator = operator
-		l.search = newSearch(p, operator, cluster, q.Consumers)
+		l.search = newSearch(p, operator, cluster)
 		l.ceph = l.search.Ceph
 	}
 

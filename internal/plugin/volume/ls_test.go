@@ -129,9 +129,11 @@ func TestList(t *testing.T) {
 		t.Errorf("an exported cluster lists:\n%s\nwant no orphan, and a note about --consumer-context", got)
 	}
 	consumer, _ := newPlugin(t, keptVolume("csi-vol-"+uuid+"1", named))
-	if got := list(Query{Consumers: []*plugin.Plugin{consumer}}); !strings.Contains(got, "used-elsewhere 1 MiB 0 B p/csi-vol-#1") {
+	p.OtherClusters = []*plugin.Plugin{consumer}
+	if got := list(Query{}); !strings.Contains(got, "used-elsewhere 1 MiB 0 B p/csi-vol-#1") {
 		t.Errorf("with a consumer, the listing is:\n%s\nwant csi-vol-#1 to be used elsewhere", got)
 	}
+	p.OtherClusters = nil
 
 	// While Ceph is down, the deleted volumes are still listed.
 	down = errors.New("no quorum")

@@ -41,19 +41,15 @@ func Purge(ctx context.Context, p *plugin.Plugin, d Deletion, confirm string) (n
 		return none, fmt.Errorf("PersistentVolume %s is static, so the CSI driver does not remove its data: delete both yourself", pv.Name)
 	}
 
-	loss, err := checkUnused(ctx, p, d.Consumers, found.claim(), pv)
+	err = p.ConfirmChecked(plugin.ConfirmDelete, confirm, func() (string, error) {
+		// Each check has a searcher of its own, and so reads everything again.
+		search := newSearcher(ctx, p)
+		defer search.close()
+		loss, err := search.checkUnused(found.claim(), pv)
+		return "This removes " + loss + "; to look inside first, undelete it", err
+	})
 	if err != nil {
 		return none, err
-	}
-	if err := p.Confirm("This removes "+loss+"; to look inside first, undelete it", plugin.ConfirmDelete, confirm); err != nil {
-		return none, err
-	}
-
-	// The prompt may have been open for long, and something may have begun to use the data meanwhile.
-	if confirm == "" {
-		if _, err := checkUnused(ctx, p, d.Consumers, found.claim(), pv); err != nil {
-			return none, err
-		}
 	}
 
 	if found.pv == nil {
@@ -124,14 +120,7 @@ func purgeCommand(storedAs string) string {
 }
 
 // checkUnused fails unless nothing uses the data of a PersistentVolume, which need not exist yet. It returns what goes if the
-// data is removed. others are further Kubernetes clusters that use the storage, and claim is the former PVC.
-func checkUnused(ctx context.Context, p *plugin.Plugin, others []*plugin.Plugin, claim client.ObjectKey, pv *corev1.PersistentVolume) (loss string, _ error) {
-	s := newSearcher(ctx, p, others)
-	defer s.close()
-	return s.checkUnused(claim, pv)
-}
-
-// checkUnused is the function of that name.
+// data is removed. claim is the former PVC.
 func (s *searcher) checkUnused(claim client.ObjectKey, pv *corev1.PersistentVolume) (loss string, _ error) {
 	if err := kit.CheckDestruction(pv); err != nil {
 		return "", err

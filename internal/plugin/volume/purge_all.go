@@ -23,11 +23,11 @@ import (
 )
 
 // PurgeAll ends the retention of all deleted volumes now, as their expiry would, and removes the undelete protection from the
-// PVCs. It leaves every volume without a retention time alone. consumers are further Kubernetes clusters that use the storage.
+// PVCs. It leaves every volume without a retention time alone.
 //
 // A volume that is not shown to be unused stays kept, and the command then fails after it has done the rest. So it frees the
 // PVCs even without an operator.
-func PurgeAll(ctx context.Context, p *plugin.Plugin, confirm string, consumers ...*plugin.Plugin) (none plugin.Outcome, _ error) {
+func PurgeAll(ctx context.Context, p *plugin.Plugin, confirm string) (none plugin.Outcome, _ error) {
 	protected, err := findProtectedPVCs(ctx, p.Client)
 	if err != nil {
 		return none, err
@@ -55,7 +55,7 @@ func PurgeAll(ctx context.Context, p *plugin.Plugin, confirm string, consumers .
 		return none, err
 	}
 
-	all := purgeAll{p: p, consumers: consumers}
+	all := purgeAll{p: p}
 	unused := all.listUnused(ctx, deleted)
 	if len(unused) > 0 {
 		if err := p.Confirm(fmt.Sprintf("This removes the data of %d deleted PVC(s)", len(unused)), plugin.ConfirmDelete, confirm); err != nil {
@@ -82,8 +82,7 @@ func PurgeAll(ctx context.Context, p *plugin.Plugin, confirm string, consumers .
 
 // purgeAll holds the state of one call of PurgeAll.
 type purgeAll struct {
-	p         *plugin.Plugin
-	consumers []*plugin.Plugin
+	p *plugin.Plugin
 	// kept has the volumes that are not shown to be unused, and reasons says why.
 	kept    []*corev1.PersistentVolume
 	reasons []string
@@ -99,7 +98,7 @@ func (a *purgeAll) keep(pv *corev1.PersistentVolume, why error) {
 
 // listUnused prints what happens to each volume, and returns those that go.
 func (a *purgeAll) listUnused(ctx context.Context, deleted []*corev1.PersistentVolume) (unused []*corev1.PersistentVolume) {
-	search := newSearcher(ctx, a.p, a.consumers)
+	search := newSearcher(ctx, a.p)
 	search.forPreview = true // remove checks again
 	defer search.close()
 
@@ -117,7 +116,7 @@ func (a *purgeAll) listUnused(ctx context.Context, deleted []*corev1.PersistentV
 
 // remove hands the volumes to the CSI driver. It checks each again, because the list and the prompt may have taken long.
 func (a *purgeAll) remove(ctx context.Context, unused []*corev1.PersistentVolume) (removed int, _ error) {
-	search := newSearcher(ctx, a.p, a.consumers)
+	search := newSearcher(ctx, a.p)
 	defer search.close()
 
 	shown := a.p.ShowProgress(ctx, "Handed %d of %d volumes to the CSI driver")

@@ -39,12 +39,7 @@ func (l Images) Render(out io.Writer) error {
 }
 
 // ListImages lists the images in all RADOS namespaces of all CephBlockPools.
-func ListImages(ctx context.Context, p *plugin.Plugin, target plugin.Target) (Images, error) {
-	cluster, err := p.Cluster(ctx, target)
-	if err != nil {
-		return nil, err
-	}
-
+func ListImages(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster) (Images, error) {
 	var pools cephv1.CephBlockPoolList
 	if err := p.Client.List(ctx, &pools, client.InNamespace(cluster.Namespace)); err != nil {
 		return nil, plugin.Explain(err, "listing CephBlockPools")

@@ -17,15 +17,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/usage"
 )
 
-// newSearch returns the search for the users of a cluster's data. others are further Kubernetes clusters that use the storage.
-func newSearch(p *plugin.Plugin, operator *remote.Client, cluster *cephv1.CephCluster, others []*plugin.Plugin) usage.Search {
+// newSearch returns the search for the users of a cluster's data.
+func newSearch(p *plugin.Plugin, operator *remote.Client, cluster *cephv1.CephCluster) usage.Search {
 	readers := []client.Reader{p.Client}
-	for _, other := range others {
+	for _, other := range p.OtherClusters {
 		readers = append(readers, other.Client)
 	}
 
 	return usage.Search{
-		Cluster: cluster, Ceph: operator.Ceph(cluster.Namespace), ConsumersNamed: len(others) > 0,
+		Cluster: cluster, Ceph: operator.Ceph(cluster.Namespace), ConsumersNamed: len(p.OtherClusters) > 0,
 		References: func(ctx context.Context) (*usage.References, error) { return usage.ReadReferences(ctx, readers...) },
 		Activity: func(ctx context.Context, at consumers.Location) (usage.Activity, error) {
 			return operator.Activity(ctx, cluster.Namespace, at)
@@ -33,18 +33,10 @@ func newSearch(p *plugin.Plugin, operator *remote.Client, cluster *cephv1.CephCl
 	}
 }
 
-// searchEach calls check with the data of a PersistentVolume, and the search for its users, in each cluster that it leads to.
-func searchEach(ctx context.Context, p *plugin.Plugin, others []*plugin.Plugin, pv *corev1.PersistentVolume, check func(usage.Search, usage.Data) error) error {
-	s := newSearcher(ctx, p, others)
-	defer s.close()
-	return s.searchEach(pv, check)
-}
-
 // searcher searches for the users of any number of volumes, over one connection to each cluster.
 type searcher struct {
 	ctx     context.Context
 	p       *plugin.Plugin
-	others  []*plugin.Plugin
 	locator func() (*usage.Locator, error)
 	// connections has the result of the one attempt to connect, by the namespace of the cluster.
 	connections map[string]connection
@@ -60,10 +52,10 @@ type connection struct {
 	err      error
 }
 
-// newSearcher returns a searcher, which the caller closes. others are further Kubernetes clusters that use the storage.
-func newSearcher(ctx context.Context, p *plugin.Plugin, others []*plugin.Plugin) *searcher {
+// newSearcher returns a searcher, which the caller closes.
+func newSearcher(ctx context.Context, p *plugin.Plugin) *searcher {
 	locator := sync.OnceValues(func() (*usage.Locator, error) { return usage.ReadLocator(ctx, p.Client, p.Consumers) })
-	return &searcher{ctx: ctx, p: p, others: others, locator: locator, connections: map[string]connection{}}
+	return &searcher{ctx: ctx, p: p, locator: locator, connections: map[string]connection{}}
 }
 
 func (s *searcher) close() {
@@ -74,7 +66,7 @@ func (s *searcher) close() {
 	}
 }
 
-// searchEach is the function of that name.
+// searchEach calls check with the data of a PersistentVolume, and the search for its users, in each cluster that it leads to.
 func (s *searcher) searchEach(pv *corev1.PersistentVolume, check func(usage.Search, usage.Data) error) error {
 	locator, err := s.locator()
 	if err != nil {
@@ -95,7 +87,7 @@ func (s *searcher) searchEach(pv *corev1.PersistentVolume, check func(usage.Sear
 			return fmt.Errorf("only the operator can ask Ceph whether %s is used: %w", data, c.err)
 		}
 
-		search := newSearch(s.p, c.operator, data.Cluster, s.others)
+		search := newSearch(s.p, c.operator, data.Cluster)
 		search.References = s.shared(search.References)
 		if err := check(search, data.Data); err != nil {
 			return err

@@ -33,8 +33,6 @@ type Deletion struct {
 	Volume string
 	// Cluster is the name of the CephCluster whose orphans are searched, or "" for all.
 	Cluster string
-	// Consumers are further Kubernetes clusters that use the storage.
-	Consumers []*plugin.Plugin
 	// OwnerCreates makes an undelete wait for the PVC instead of creating it.
 	OwnerCreates bool
 	// intoPending lets an undelete give the volume to a PVC that exists and has no volume yet. --to and OwnerCreates set it.

@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
 // site is a cluster with an operator, the pool p, the filesystem fs, and a StorageClass for each.
@@ -34,6 +35,8 @@ type site struct {
 	store *kittest.Store
 	ceph  *cephtest.Cluster
 }
+
+func (s *site) cluster() *cephv1.CephCluster { return plugintest.ClusterIn(s.t, s.p, "rook-ceph") }
 
 func newSite(t *testing.T, objects ...client.Object) *site {
 	ctx := t.Context()

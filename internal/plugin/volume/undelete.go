@@ -145,8 +145,9 @@ func (d Deletion) reserveOrphan(ctx context.Context, p *plugin.Plugin, found unc
 
 	// An image must have no other PersistentVolume, because two could be mounted at once. A subvolume may be shared.
 	if found.orphan.Filesystem == "" {
-		err := searchEach(ctx, p, d.Consumers, pv, func(search usage.Search, data usage.Data) error { return search.CheckNoVolume(ctx, data) })
-		if err != nil {
+		users := newSearcher(ctx, p)
+		defer users.close()
+		if err := users.searchEach(pv, func(search usage.Search, data usage.Data) error { return search.CheckNoVolume(ctx, data) }); err != nil {
 			return nil, err
 		}
 	}

@@ -125,10 +125,7 @@ func (p Plan) Apply(ctx context.Context, kubeClient client.Client) error {
 
 	// The volumes are created even if one pin has failed, because the other PVCs are pinned and wait for theirs.
 	return cmp.Or(err, cli.Each(p.Create, func(obj client.Object) error {
-		if err := kubeClient.Create(ctx, obj); err != nil {
-			return cli.Explain(err, "creating "+kit.Name(obj))
-		}
-		return nil
+		return cli.Explain(kubeClient.Create(ctx, obj), "creating "+kit.Name(obj))
 	}))
 }
 

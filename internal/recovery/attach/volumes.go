@@ -127,7 +127,7 @@ func (v Volumes) WithoutPV() []provisioned.Volume { return v.newPlanner().volume
 func (v Volumes) Settled() (uuids []string) {
 	for i := range v.PVs {
 		pv := &v.PVs[i]
-		if pv.Spec.CSI != nil && !IsStatic(pv) && pv.Labels[names.RestoredLabel] == "" {
+		if !IsStatic(pv) && pv.Labels[names.RestoredLabel] == "" {
 			uuids = append(uuids, provisioned.UUIDOf(pv.Spec.CSI.VolumeHandle))
 		}
 	}

@@ -27,8 +27,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/osd/reports"
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/recovery"
 	"github.com/castellan-storage/castellan/internal/state"
 )
 
@@ -58,7 +58,7 @@ func Collect(ctx context.Context, source Source, now time.Time) (*Archive, error
 	c := &collector{Source: source, namespace: cluster.Namespace, objects: map[objectID]*unstructured.Unstructured{}, omitted: sets.New[string]()}
 	// The order matters: most steps select their objects by what the earlier steps have added.
 	for _, add := range []func(context.Context) error{
-		c.addClusterObjects, c.addDrivers, c.addStorageClasses, c.addVolumes, c.addSnapshots, c.addBuckets, c.addReferenced, c.addNamespaces,
+		c.addClusterObjects, c.addDrivers, c.addStorage, c.addBucketUsers, c.addReferenced, c.addNamespaces,
 	} {
 		if err := add(ctx); err != nil {
 			return nil, err
@@ -110,10 +110,7 @@ func Collect(ctx context.Context, source Source, now time.Time) (*Archive, error
 func (a *Archive) readOSDHosts(ctx context.Context, live client.Reader) error {
 	a.OSDHosts = map[string]string{}
 	return kube.Each(ctx, live, &appsv1.DeploymentList{}, func(d *appsv1.Deployment) {
-		record, ok := reports.OnDeployment(d)
-		if !ok {
-			record.OSD, ok = osdspec.RookRecord(d)
-		}
+		record, ok := recovery.RecordedOSD(d)
 		if host := osdspec.HostOf(d); ok && host != "" {
 			a.OSDHosts[record.UUID] = host
 		}

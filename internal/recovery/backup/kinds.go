@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -17,6 +16,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/lenient"
 )
 
@@ -72,21 +72,16 @@ func Generations(ctx context.Context, cache client.Reader, namespace string) (ma
 			continue
 		}
 
-		list, err := scheme().New(cephv1.SchemeGroupVersion.WithKind(kind + "List"))
+		empty, err := scheme().New(cephv1.SchemeGroupVersion.WithKind(kind))
 		if err != nil {
 			return nil, err
 		}
-		err = cache.List(ctx, list.(client.ObjectList), client.InNamespace(namespace), client.UnsafeDisableDeepCopy)
-		if err != nil && !meta.IsNoMatchError(err) {
+		objects, err := kube.Objects(ctx, cache, scheme(), empty.(client.Object), client.InNamespace(namespace), client.UnsafeDisableDeepCopy)
+		if kube.IgnoreUninstalled(err) != nil {
 			return nil, fmt.Errorf("listing objects of kind %s: %w", kind, err)
 		}
 
-		items, err := meta.ExtractList(list)
-		if err != nil {
-			return nil, err
-		}
-		for _, item := range items {
-			obj := item.(client.Object)
+		for _, obj := range objects {
 			generations[obj.GetUID()] = obj.GetGeneration()
 		}
 	}

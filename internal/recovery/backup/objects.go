@@ -12,7 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -47,6 +47,11 @@ const (
 	storageAPI  = storageGroup + "/v1"
 	snapshotAPI = names.SnapshotGroup + "/v1"
 	bucketAPI   = bucketGroup + "/v1alpha1"
+)
+
+var (
+	cephAPI = cephv1.SchemeGroupVersion.String()
+	csiAPI  = csiv1.SchemeGroupVersion.String()
 )
 
 // object is unstructured, so that a backup also keeps the fields that this version does not know.
@@ -92,35 +97,55 @@ func (c *collector) addedOfKind(kind string) []*object {
 	return slices.DeleteFunc(slices.Collect(maps.Values(c.objects)), func(u *object) bool { return u.GetKind() != kind })
 }
 
-// addMatching adds the objects that keep selects, from one namespace or, for "", from all. A kind that is not installed has no objects.
-func (c *collector) addMatching(ctx context.Context, apiVersion, kind, namespace string, keep filter) error {
-	list := &unstructured.UnstructuredList{}
-	list.SetGroupVersionKind(schema.FromAPIVersionAndKind(apiVersion, kind+"List"))
-	err := kube.EachWithManagers(lenient.AsStored(ctx), c.Live, list, func(obj *object) {
-		if !keep(obj) {
-			return
+// selection says which objects of a kind belong in the backup.
+type selection struct {
+	apiVersion, kind, namespace string
+	keep                        filter
+	// optional means that the operator may list the kind only if a chart option is set. A scheduled backup without that
+	// permission records the kind as omitted.
+	optional bool
+}
+
+func inNamespace(namespace, apiVersion, kind string, keep filter) selection {
+	return selection{apiVersion: apiVersion, kind: kind, namespace: namespace, keep: keep}
+}
+
+func everywhere(apiVersion, kind string, keep filter) selection {
+	return inNamespace(metav1.NamespaceAll, apiVersion, kind, keep)
+}
+
+func everywhereIfGranted(apiVersion, kind string, keep filter) selection {
+	return selection{apiVersion: apiVersion, kind: kind, keep: keep, optional: true}
+}
+
+// addSelected adds the objects of each selection in turn, so a filter can depend on what the earlier ones have added.
+// A kind that is not installed has no objects.
+func (c *collector) addSelected(ctx context.Context, selections ...selection) error {
+	for _, s := range selections {
+		err := c.addKind(ctx, s)
+		switch {
+		case s.optional && c.Scheduled && apierrors.IsForbidden(err):
+			c.omitted.Insert(s.kind)
+		case kube.IgnoreUninstalled(err) != nil:
+			return fmt.Errorf("listing objects of kind %s: %w", s.kind, err)
 		}
-		if IsTenantKind(kind) && kube.Unreadable(obj) { // the object is oversized, and obj is only a part of it
-			c.omitted.Insert(idOf(obj).String())
-			return
-		}
-		c.add(obj)
-	}, client.InNamespace(namespace))
-	if err != nil && !meta.IsNoMatchError(err) {
-		return fmt.Errorf("listing objects of kind %s: %w", kind, err)
 	}
 	return nil
 }
 
-// addMatchingIfGranted is addMatching in all namespaces, for a kind that the operator may list only if a chart option is set.
-// A scheduled backup without that permission records the kind as omitted.
-func (c *collector) addMatchingIfGranted(ctx context.Context, apiVersion, kind string, keep filter) error {
-	err := c.addMatching(ctx, apiVersion, kind, "", keep)
-	if c.Scheduled && apierrors.IsForbidden(err) {
-		c.omitted.Insert(kind)
-		return nil
-	}
-	return err
+func (c *collector) addKind(ctx context.Context, s selection) error {
+	list := &unstructured.UnstructuredList{}
+	list.SetGroupVersionKind(schema.FromAPIVersionAndKind(s.apiVersion, s.kind+"List"))
+	return kube.EachWithManagers(lenient.AsStored(ctx), c.Live, list, func(obj *object) {
+		if !s.keep(obj) {
+			return
+		}
+		if IsTenantKind(s.kind) && kube.Unreadable(obj) { // the object is oversized, and obj is only a part of it
+			c.omitted.Insert(idOf(obj).String())
+			return
+		}
+		c.add(obj)
+	}, client.InNamespace(s.namespace))
 }
 
 // addIfExists adds a Secret or ConfigMap. A scheduled backup records it as omitted if Source.Scheduled forbids reading it.
@@ -149,19 +174,18 @@ func (c *collector) addIfExists(ctx context.Context, id objectID) error {
 func (c *collector) addClusterObjects(ctx context.Context) error {
 	ofMon := func(u *object) bool { return u.GetLabels()["app"] == monspec.App }
 	ofDaemon := func(u *object) bool { return ofMon(u) || u.GetLabels()[names.DeviceSetLabel] != "" }
-	for kind, keep := range map[string]filter{"Secret": keepSecret, "ConfigMap": keepConfigMap, "Service": ofMon, "PersistentVolumeClaim": ofDaemon} {
-		if err := c.addMatching(ctx, coreAPI, kind, c.namespace, keep); err != nil {
-			return err
-		}
+	selections := []selection{
+		inNamespace(c.namespace, coreAPI, "Secret", keepSecret),
+		inNamespace(c.namespace, coreAPI, "ConfigMap", keepConfigMap),
+		inNamespace(c.namespace, coreAPI, "Service", ofMon),
+		inNamespace(c.namespace, coreAPI, "PersistentVolumeClaim", ofDaemon),
 	}
 
 	for _, kind := range CephKinds() {
 		notAnotherCluster := func(u *object) bool { return kind != "CephCluster" || u.GetName() == c.Cluster.Name }
-		if err := c.addMatching(ctx, cephv1.SchemeGroupVersion.String(), kind, c.namespace, notAnotherCluster); err != nil {
-			return err
-		}
+		selections = append(selections, inNamespace(c.namespace, cephAPI, kind, notAnotherCluster))
 	}
-	return nil
+	return c.addSelected(ctx, selections...)
 }
 
 // keepSecret selects the Secrets of the cluster's namespace. It keeps the user's Secrets too, because the CSI drivers find some by
@@ -206,19 +230,22 @@ func (c *collector) addDrivers(ctx context.Context) (err error) {
 	}
 
 	hasOurLocalProfile := func(spec any) bool { return c.clusterIDs.Has(field(spec, "localClientProfile")) }
-	for kind, keep := range map[string]filter{
-		"Driver": keepAll, "OperatorConfig": keepAll,
-		"CephConnection":           func(u *object) bool { return u.GetName() == c.namespace },
-		"ClientProfile":            func(u *object) bool { return fieldpath.String(u, "spec", "cephConnectionRef", "name") == c.namespace },
-		"ClientProfileReplication": func(u *object) bool { return hasOurLocalProfile(u.Object["spec"]) },
-		"ClientProfileMapping": func(u *object) bool {
+	err = c.addSelected(ctx,
+		inNamespace(c.OperatorNamespace, cephAPI, "CephCOSIDriver", keepAll),
+		inNamespace(c.OperatorNamespace, csiAPI, "Driver", keepAll),
+		inNamespace(c.OperatorNamespace, csiAPI, "OperatorConfig", keepAll),
+		inNamespace(c.OperatorNamespace, csiAPI, "CephConnection", func(u *object) bool { return u.GetName() == c.namespace }),
+		inNamespace(c.OperatorNamespace, csiAPI, "ClientProfile", func(u *object) bool {
+			return fieldpath.String(u, "spec", "cephConnectionRef", "name") == c.namespace
+		}),
+		inNamespace(c.OperatorNamespace, csiAPI, "ClientProfileReplication", func(u *object) bool { return hasOurLocalProfile(u.Object["spec"]) }),
+		inNamespace(c.OperatorNamespace, csiAPI, "ClientProfileMapping", func(u *object) bool {
 			mappings, _, _ := unstructured.NestedSlice(u.Object, "spec", "mappings")
 			return slices.ContainsFunc(mappings, hasOurLocalProfile)
-		},
-	} {
-		if err := c.addMatching(ctx, csiv1.SchemeGroupVersion.String(), kind, c.OperatorNamespace, keep); err != nil {
-			return err
-		}
+		}),
+	)
+	if err != nil {
+		return err
 	}
 
 	// The drivers' specs may name further ConfigMaps, with their images and their KMS settings.
@@ -234,8 +261,7 @@ func (c *collector) addDrivers(ctx context.Context) (err error) {
 			return err
 		}
 	}
-
-	return c.addMatching(ctx, cephv1.SchemeGroupVersion.String(), "CephCOSIDriver", c.OperatorNamespace, keepAll)
+	return nil
 }
 
 // usesCluster reports whether a CSI driver and a clusterID lead to the cluster.
@@ -243,83 +269,75 @@ func (c *collector) usesCluster(driver, clusterID string) bool {
 	return strings.HasSuffix(driver, ".csi.ceph.com") && c.clusterIDs.Has(clusterID)
 }
 
-func (c *collector) addStorageClasses(ctx context.Context) error {
-	return c.addMatching(ctx, storageAPI, "StorageClass", "", func(class *object) bool {
-		provisioner := fieldpath.String(class, "provisioner")
-		if prefix, forBuckets := strings.CutSuffix(provisioner, names.BucketProvisioner); forBuckets {
-			storeNamespace := cmp.Or(fieldpath.String(class, "parameters", "objectStoreNamespace"), c.OperatorNamespace)
-			return prefix == c.namespace+"." || storeNamespace == c.namespace
-		}
-		return c.usesCluster(provisioner, fieldpath.String(class, "parameters", "clusterID"))
-	})
+// addStorage adds the classes, volumes, snapshots and ObjectBuckets that the cluster provides, and the volumes of its mons and OSDs.
+func (c *collector) addStorage(ctx context.Context) error {
+	return c.addSelected(ctx,
+		everywhere(storageAPI, "StorageClass", c.keepStorageClass),
+		everywhere(coreAPI, "PersistentVolume", c.keepVolume),
+		everywhere(coreAPI, "PersistentVolumeClaim", c.keepBoundPVC),
+		everywhere(snapshotAPI, "VolumeSnapshotClass", c.keepSnapshotClass),
+		everywhere(snapshotAPI, "VolumeSnapshotContent", c.keepSnapshotContent),
+		everywhere(snapshotAPI, "VolumeSnapshot", c.keepSnapshot),
+		everywhere(bucketAPI, "ObjectBucket", c.keepObjectBucket),
+	)
 }
 
-// addVolumes adds the PersistentVolumes that the cluster provides, their PVCs, and the volumes of its mons and OSDs.
-func (c *collector) addVolumes(ctx context.Context) error {
-	if err := c.addMatching(ctx, coreAPI, "PersistentVolume", "", func(pv *object) bool {
-		claim := c.objects[referenceAt(pv, "PersistentVolumeClaim", "claimRef")]
-		boundToSavedPVC := claim != nil && fieldpath.String(claim, "spec", "volumeName") == pv.GetName()
-		return boundToSavedPVC || c.usesCluster(fieldpath.String(pv, "spec", "csi", "driver"), fieldpath.String(pv, "spec", "csi", "volumeAttributes", "clusterID"))
-	}); err != nil {
-		return err
+func (c *collector) keepStorageClass(class *object) bool {
+	provisioner := fieldpath.String(class, "provisioner")
+	if prefix, forBuckets := strings.CutSuffix(provisioner, names.BucketProvisioner); forBuckets {
+		storeNamespace := cmp.Or(fieldpath.String(class, "parameters", "objectStoreNamespace"), c.OperatorNamespace)
+		return prefix == c.namespace+"." || storeNamespace == c.namespace
 	}
-
-	bound := func(pvc *object) bool {
-		pv := c.objects[objectID{"PersistentVolume", "", fieldpath.String(pvc, "spec", "volumeName")}]
-		return pv != nil && referenceAt(pv, pvc.GetKind(), "claimRef") == idOf(pvc)
-	}
-	return c.addMatching(ctx, coreAPI, "PersistentVolumeClaim", "", bound)
+	return c.usesCluster(provisioner, fieldpath.String(class, "parameters", "clusterID"))
 }
 
-func (c *collector) addSnapshots(ctx context.Context) error {
-	if err := c.addMatching(ctx, snapshotAPI, "VolumeSnapshotClass", "", func(u *object) bool {
-		return c.usesCluster(fieldpath.String(u, "driver"), fieldpath.String(u, "parameters", "clusterID"))
-	}); err != nil {
-		return err
-	}
-
-	if err := c.addMatching(ctx, snapshotAPI, "VolumeSnapshotContent", "", func(u *object) bool {
-		// The VolumeSnapshotClass may be gone, so take the clusterID from the snapshot handle.
-		h, err := handle.Parse(cmp.Or(fieldpath.String(u, "status", "snapshotHandle"), fieldpath.String(u, "spec", "source", "snapshotHandle")))
-		return err == nil && c.usesCluster(fieldpath.String(u, "spec", "driver"), h.ClusterID)
-	}); err != nil {
-		return err
-	}
-
-	return c.addMatching(ctx, snapshotAPI, "VolumeSnapshot", "", func(u *object) bool {
-		return c.has("VolumeSnapshotContent", "", fieldpath.String(u, "status", "boundVolumeSnapshotContentName"))
-	})
+func (c *collector) keepVolume(pv *object) bool {
+	claim := c.objects[referenceAt(pv, "PersistentVolumeClaim", "claimRef")]
+	boundToSavedPVC := claim != nil && fieldpath.String(claim, "spec", "volumeName") == pv.GetName()
+	return boundToSavedPVC || c.usesCluster(fieldpath.String(pv, "spec", "csi", "driver"), fieldpath.String(pv, "spec", "csi", "volumeAttributes", "clusterID"))
 }
 
-// addBuckets adds the bucket claims, users, topics and notifications that use the cluster's object stores, in any namespace.
-func (c *collector) addBuckets(ctx context.Context) error {
-	if err := c.addMatching(ctx, bucketAPI, "ObjectBucket", "", func(u *object) bool {
-		if namespace := fieldpath.String(u, "spec", "additionalState", "objectStoreNamespace"); namespace != "" {
-			return namespace == c.namespace
-		}
-		return c.has("StorageClass", "", fieldpath.String(u, "spec", "storageClassName"))
-	}); err != nil {
-		return err
-	}
+func (c *collector) keepBoundPVC(pvc *object) bool {
+	pv := c.objects[objectID{"PersistentVolume", "", fieldpath.String(pvc, "spec", "volumeName")}]
+	return pv != nil && referenceAt(pv, pvc.GetKind(), "claimRef") == idOf(pvc)
+}
 
+func (c *collector) keepSnapshotClass(class *object) bool {
+	return c.usesCluster(fieldpath.String(class, "driver"), fieldpath.String(class, "parameters", "clusterID"))
+}
+
+func (c *collector) keepSnapshotContent(content *object) bool {
+	// The VolumeSnapshotClass may be gone, so take the clusterID from the snapshot handle.
+	h, err := handle.Parse(cmp.Or(fieldpath.String(content, "status", "snapshotHandle"), fieldpath.String(content, "spec", "source", "snapshotHandle")))
+	return err == nil && c.usesCluster(fieldpath.String(content, "spec", "driver"), h.ClusterID)
+}
+
+func (c *collector) keepSnapshot(snapshot *object) bool {
+	return c.has("VolumeSnapshotContent", "", fieldpath.String(snapshot, "status", "boundVolumeSnapshotContentName"))
+}
+
+func (c *collector) keepObjectBucket(bucket *object) bool {
+	if namespace := fieldpath.String(bucket, "spec", "additionalState", "objectStoreNamespace"); namespace != "" {
+		return namespace == c.namespace
+	}
+	return c.has("StorageClass", "", fieldpath.String(bucket, "spec", "storageClassName"))
+}
+
+// addBucketUsers adds the bucket claims, users, topics and notifications that use the cluster's object stores, in any namespace.
+func (c *collector) addBucketUsers(ctx context.Context) error {
 	claims := sets.New[objectID]()
 	for _, ob := range c.addedOfKind("ObjectBucket") {
 		claims.Insert(referenceAt(ob, "ObjectBucketClaim", "claimRef"))
 	}
-	if err := c.addMatchingIfGranted(ctx, bucketAPI, "ObjectBucketClaim", func(u *object) bool { return claims.Has(idOf(u)) }); err != nil {
-		return err
-	}
 
-	cephAPI := cephv1.SchemeGroupVersion.String()
-	for kind, namespaceField := range map[string]string{"CephObjectStoreUser": "clusterNamespace", "CephBucketTopic": "objectStoreNamespace"} {
-		if err := c.addMatchingIfGranted(ctx, cephAPI, kind, func(u *object) bool { return fieldpath.String(u, "spec", namespaceField) == c.namespace }); err != nil {
-			return err
-		}
-	}
-
-	return c.addMatchingIfGranted(ctx, cephAPI, "CephBucketNotification", func(u *object) bool {
-		return c.has("CephBucketTopic", u.GetNamespace(), fieldpath.String(u, "spec", "topic"))
-	})
+	return c.addSelected(ctx,
+		everywhereIfGranted(bucketAPI, "ObjectBucketClaim", func(u *object) bool { return claims.Has(idOf(u)) }),
+		everywhereIfGranted(cephAPI, "CephObjectStoreUser", func(u *object) bool { return fieldpath.String(u, "spec", "clusterNamespace") == c.namespace }),
+		everywhereIfGranted(cephAPI, "CephBucketTopic", func(u *object) bool { return fieldpath.String(u, "spec", "objectStoreNamespace") == c.namespace }),
+		everywhereIfGranted(cephAPI, "CephBucketNotification", func(u *object) bool {
+			return c.has("CephBucketTopic", u.GetNamespace(), fieldpath.String(u, "spec", "topic"))
+		}),
+	)
 }
 
 // addNamespaces adds the Namespaces of all collected objects.
@@ -328,7 +346,7 @@ func (c *collector) addNamespaces(ctx context.Context) error {
 	for id := range c.objects {
 		used.Insert(id.namespace)
 	}
-	return c.addMatching(ctx, coreAPI, "Namespace", "", func(u *object) bool { return used.Has(u.GetName()) })
+	return c.addSelected(ctx, everywhere(coreAPI, "Namespace", func(u *object) bool { return used.Has(u.GetName()) }))
 }
 
 // nested returns the value at a path of decoded JSON, or nil.

@@ -147,6 +147,14 @@ func StopPods(ctx context.Context, c recovery.Cluster, daemons ...*appsv1.Deploy
 	return awaitPodsGone(ctx, c, copySuffix, daemons...)
 }
 
+// Delete deletes the Deployments of stopped daemons, once their maintenance pods are gone.
+func Delete(ctx context.Context, c recovery.Cluster, daemons ...*appsv1.Deployment) error {
+	if err := StopPods(ctx, c, daemons...); err != nil {
+		return err
+	}
+	return cli.Each(daemons, func(d *appsv1.Deployment) error { return client.IgnoreNotFound(c.Client.Delete(ctx, d)) })
+}
+
 // HasCopy reports whether a daemon has a maintenance Deployment.
 func HasCopy(ctx context.Context, c recovery.Cluster, d *appsv1.Deployment) (bool, error) {
 	return kube.Get(ctx, c.Client, c.Key(d.Name+copySuffix), &appsv1.Deployment{})

@@ -39,11 +39,7 @@ type Options struct {
 }
 
 // Daemons returns the names of the mons' and OSDs' Deployments.
-func Daemons(ctx context.Context, env recovery.Env) ([]string, error) {
-	c, err := recovery.Open(ctx, env)
-	if err != nil {
-		return nil, err
-	}
+func Daemons(ctx context.Context, c recovery.Cluster) ([]string, error) {
 	all, err := c.Daemons(ctx, monspec.App, osdspec.App)
 	return recovery.DeploymentNames(all), err
 }
@@ -56,12 +52,8 @@ type maintained struct {
 
 // find reads a mon or OSD by the name of its Deployment, or by one such as osd.3. It fails during a repair of the mons, and if the
 // user lacks the permissions for a maintenance.
-func find(ctx context.Context, env recovery.Env, name string) (target maintained, err error) {
-	target.Cluster, err = recovery.Open(ctx, env)
-	if err != nil {
-		return target, err
-	}
-
+func find(ctx context.Context, cluster recovery.Cluster, name string) (maintained, error) {
+	target := maintained{Cluster: cluster}
 	all, err := target.Daemons(ctx, monspec.App, osdspec.App)
 	if err != nil {
 		return target, err
@@ -79,17 +71,17 @@ func find(ctx context.Context, env recovery.Env, name string) (target maintained
 	}
 	target.daemon = all[i]
 
-	target.copied, err = kube.Lookup[appsv1.Deployment](ctx, env.Client, target.Key(target.daemon.Name+copySuffix))
+	target.copied, err = kube.Lookup[appsv1.Deployment](ctx, cluster.Client, target.Key(target.daemon.Name+copySuffix))
 	if err != nil {
 		return target, err
 	}
-	return target, env.Require(ctx, target.Namespace, "create,patch,delete deployments.apps", "list pods")
+	return target, cluster.Require(ctx, target.Namespace, "create,patch,delete deployments.apps", "list pods")
 }
 
 // Start replaces a daemon's pod with one that has its store and runs nothing. Stopping a
 // running daemon needs a confirmation unless the disruption budget allows it.
-func Start(ctx context.Context, env recovery.Env, name string, opt Options) (none cli.Outcome, _ error) {
-	target, err := find(ctx, env, name)
+func Start(ctx context.Context, cluster recovery.Cluster, name string, opt Options) (none cli.Outcome, _ error) {
+	target, err := find(ctx, cluster, name)
 	if err != nil {
 		return none, err
 	}
@@ -102,7 +94,7 @@ func Start(ctx context.Context, env recovery.Env, name string, opt Options) (non
 
 	// A refusal of the budget is not final, because maintenance may be the only way to repair a degraded cluster.
 	if err := target.claimBudget(ctx); err != nil {
-		if err := env.Confirm(fmt.Sprintf("stopping %s may interrupt I/O (%v)", name, err), "yes-really-stop", opt.Confirm); err != nil {
+		if err := cluster.Confirm(fmt.Sprintf("stopping %s may interrupt I/O (%v)", name, err), "yes-really-stop", opt.Confirm); err != nil {
 			return none, err
 		}
 	}
@@ -114,18 +106,18 @@ func Start(ctx context.Context, env recovery.Env, name string, opt Options) (non
 		}
 	}
 
-	env.Progress("Stopping %s", daemon.Name)
-	if err := Pause(ctx, target.Cluster, daemon); err != nil {
+	cluster.Progress("Stopping %s", daemon.Name)
+	if err := Pause(ctx, cluster, daemon); err != nil {
 		return none, err
 	}
 
 	if target.needsNewPod(opt) {
-		if err := StopPods(ctx, target.Cluster, daemon); err != nil {
+		if err := StopPods(ctx, cluster, daemon); err != nil {
 			return none, err
 		}
 	}
 
-	pods, err := StartPods(ctx, target.Cluster, adjust, daemon)
+	pods, err := StartPods(ctx, cluster, adjust, daemon)
 	if err != nil {
 		return none, fmt.Errorf("%w; run this again, with --skip-init if the store cannot be activated, or run `maintenance stop %s`", err, name)
 	}
@@ -218,8 +210,8 @@ func (m maintained) errorIfReady(err error) error {
 }
 
 // Stop removes a maintenance pod, also one of Rook's plugin, and then starts the daemon.
-func Stop(ctx context.Context, env recovery.Env, name string) (none cli.Outcome, _ error) {
-	target, err := find(ctx, env, name)
+func Stop(ctx context.Context, cluster recovery.Cluster, name string) (none cli.Outcome, _ error) {
+	target, err := find(ctx, cluster, name)
 	if err != nil {
 		return none, err
 	}
@@ -228,8 +220,8 @@ func Stop(ctx context.Context, env recovery.Env, name string) (none cli.Outcome,
 	}
 
 	// Rook's plugin labels only the copy. The daemon is paused first, so that the operator cannot start it beside the maintenance pod.
-	if err := Pause(ctx, target.Cluster, target.daemon); err != nil {
+	if err := Pause(ctx, cluster, target.daemon); err != nil {
 		return none, err
 	}
-	return cli.Done("%s is starting", target.daemon.Name), Resume(ctx, target.Cluster, All, target.daemon)
+	return cli.Done("%s is starting", target.daemon.Name), Resume(ctx, cluster, All, target.daemon)
 }

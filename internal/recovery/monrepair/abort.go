@@ -13,8 +13,8 @@ import (
 
 // Abort implements "mons cancel", which ends an unfinished repair. If the kept mon may already have its new store, Abort still
 // discards the other mons, because they would form a second quorum.
-func Abort(ctx context.Context, env recovery.Env) (none cli.Outcome, _ error) {
-	repair, err := load(ctx, env)
+func Abort(ctx context.Context, cluster recovery.Cluster) (none cli.Outcome, _ error) {
+	repair, err := load(ctx, cluster)
 	if err != nil {
 		return none, err
 	}

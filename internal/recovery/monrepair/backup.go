@@ -18,19 +18,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/osd/reports"
-	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/recovery"
 )
 
 // This file gives a rebuilt mon what only a backup has: Ceph's users, its settings, and the OSDs' dm-crypt keys.
 
-// recordOf returns the OSD that a Deployment runs, whether Castellan or Rook has created that Deployment.
+// recordOf returns the OSD that a Deployment runs. Without a record, it is the zero value, whose UUID matches no disk.
 func recordOf(d *appsv1.Deployment) wire.OSD {
-	if r, ok := reports.OnDeployment(d); ok {
-		return r.OSD
-	}
-	r, _ := osdspec.RookRecord(d)
-	return r
+	record, _ := recovery.RecordedOSD(d)
+	return record
 }
 
 // keyInMons reports whether an OSD is encrypted with a key from the mons' config-key store. An OSD on a PVC has its key elsewhere.

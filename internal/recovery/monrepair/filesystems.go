@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -75,11 +76,6 @@ func (r *Repair) recoverFilesystems(ctx context.Context) error {
 		}
 	}
 
-	takenIDs := map[int64]bool{}
-	for _, id := range fsIDs {
-		takenIDs[id] = true
-	}
-
 	for _, metadata := range pools {
 		name := metadata.Applications[fs.Application]["metadata"]
 		if name == "" {
@@ -88,8 +84,7 @@ func (r *Repair) recoverFilesystems(ctx context.Context) error {
 
 		// Neither a volume nor the backup has the ID. It is guessed, since Ceph numbers filesystems in their order of creation.
 		if fsIDs[name] == 0 {
-			fsIDs[name] = lowestFreeID(takenIDs)
-			takenIDs[fsIDs[name]] = true
+			fsIDs[name] = lowestFreeID(slices.Collect(maps.Values(fsIDs)))
 		}
 
 		if recoverable[name] {
@@ -110,9 +105,9 @@ func (r *Repair) recoverFilesystems(ctx context.Context) error {
 	return nil
 }
 
-func lowestFreeID(taken map[int64]bool) int64 {
+func lowestFreeID(taken []int64) int64 {
 	id := int64(1)
-	for taken[id] {
+	for slices.Contains(taken, id) {
 		id++
 	}
 	return id

@@ -2,6 +2,7 @@ package monrepair
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
@@ -29,12 +30,8 @@ import (
 // RecoverKeys repairs an identity Secret that was overwritten with an old copy: it writes Ceph's current admin and mon
 // keys into the Secret. The admin key is saved only after a successful login with it. The operator then repairs the
 // other Secrets.
-func RecoverKeys(ctx context.Context, env recovery.Env) (none cli.Outcome, _ error) {
-	cluster, err := recovery.Open(ctx, env)
-	if err != nil {
-		return none, err
-	}
-	if err := env.Require(ctx, cluster.Namespace, "list pods", "create pods/exec", "get,create configmaps", "get,patch secrets"); err != nil {
+func RecoverKeys(ctx context.Context, cluster recovery.Cluster) (none cli.Outcome, _ error) {
+	if err := cluster.Require(ctx, cluster.Namespace, "list pods", "create pods/exec", "get,create configmaps", "get,patch secrets"); err != nil {
 		return none, err
 	}
 
@@ -106,7 +103,7 @@ func markStoppedOSDsDown(ctx context.Context, cluster recovery.Cluster) error {
 
 // findKeys returns id with Ceph's current keys. It tries one mon after another, because a mon may be down or have an outdated store.
 func findKeys(ctx context.Context, cluster recovery.Cluster, id identity.Identity) (identity.Identity, error) {
-	list, err := recovery.ReadEndpoints(ctx, cluster.Env, cluster.Object)
+	list, err := cluster.ReadEndpoints(ctx)
 	if err != nil {
 		return id, err
 	}
@@ -144,10 +141,7 @@ func findKeysInMon(ctx context.Context, cluster recovery.Cluster, mon, monHost s
 	err = cluster.Run(ctx, pod, nil, scanner, "tar", "--create", "--file=-", "--directory=/var/lib/ceph/mon/ceph-"+mon, "store.db")
 	keys := scanner.newestFirst()
 	if len(keys) == 0 {
-		if err != nil {
-			return id, err
-		}
-		return id, fmt.Errorf("its store has no key of %s", id.User)
+		return id, cmp.Or(err, fmt.Errorf("its store has no key of %s", id.User))
 	}
 
 	// The store also holds revoked keys, and only a login shows which key is valid.

@@ -29,14 +29,9 @@ func (m Mons) Render(out io.Writer) error {
 }
 
 // ListMons reads the mon endpoints. It needs no quorum.
-func ListMons(ctx context.Context, env recovery.Env) (Mons, error) {
-	cluster, err := env.SelectedCluster(ctx)
-	if err != nil {
-		return nil, err
-	}
-
+func ListMons(ctx context.Context, cluster recovery.Cluster) (Mons, error) {
 	mons := Mons{}
-	list, err := recovery.ReadEndpoints(ctx, env, cluster)
+	list, err := cluster.ReadEndpoints(ctx)
 	for _, id := range list.IDs() {
 		mons = append(mons, Mon{id, list.Mons[id].Addr.String()})
 	}

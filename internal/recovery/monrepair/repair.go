@@ -161,13 +161,8 @@ func (r *Repair) Steps() []recovery.Step {
 	return steps
 }
 
-// load reads the selected cluster with any unfinished repair. It refuses an unfinished restore.
-func load(ctx context.Context, env recovery.Env) (*Repair, error) {
-	cluster, err := recovery.Open(ctx, env)
-	if err != nil {
-		return nil, err
-	}
-
+// load reads the cluster's daemons and any unfinished repair. It refuses an unfinished restore.
+func load(ctx context.Context, cluster recovery.Cluster) (*Repair, error) {
 	saved := progress{State: &State{}}
 	if text := cluster.Object.Annotations[names.MonRepairProgressAnnotation]; text != "" {
 		if err := json.Unmarshal([]byte(text), &saved); err != nil {
@@ -208,7 +203,7 @@ func (r *Repair) read(ctx context.Context) (err error) {
 		return err
 	}
 
-	r.monList, err = recovery.ReadEndpoints(ctx, r.Env, r.Object)
+	r.monList, err = r.ReadEndpoints(ctx)
 	if err != nil {
 		return err
 	}
@@ -248,8 +243,8 @@ func (r *Repair) separateKeptMon() error {
 }
 
 // Run starts or continues restore-quorum or rebuild.
-func Run(ctx context.Context, env recovery.Env, want Options) (none cli.Outcome, _ error) {
-	repair, err := load(ctx, env)
+func Run(ctx context.Context, cluster recovery.Cluster, want Options) (none cli.Outcome, _ error) {
+	repair, err := load(ctx, cluster)
 	if err != nil {
 		return none, err
 	}
@@ -302,13 +297,9 @@ func (r *Repair) findTools(ctx context.Context) error {
 		return err
 	}
 
-	for _, c := range pod.Spec.Containers {
-		if c.Name == cli.OperatorName {
-			r.tools.NodeImage = c.Image
-			r.tools.OwnPullPolicy = c.ImagePullPolicy
-		}
-	}
-	return nil
+	container, err := recovery.OperatorContainer(pod)
+	r.tools = podspec.Cluster{NodeImage: container.Image, OwnPullPolicy: container.ImagePullPolicy}
+	return err
 }
 
 // resume continues an unfinished repair. It checks that the arguments fit, takes over new --skip and --backup flags, and checks
@@ -626,14 +617,7 @@ func (r *Repair) readdress(ctx context.Context) error {
 
 // startMon starts the kept mon, and waits until it is in quorum.
 func (r *Repair) startMon(ctx context.Context) error {
-	if err := maintenance.Resume(ctx, r.Cluster, maintenance.All, r.keptMon); err != nil {
-		return err
-	}
-
-	return r.Await(ctx, func(ctx context.Context) (string, error) {
-		if _, err := r.DaemonPod(ctx, r.Namespace, "mon."+r.Mon); err != nil {
-			return "the mon: " + err.Error(), nil
-		}
+	return r.startMonAndAwait(ctx, func(ctx context.Context, _ *corev1.Pod) (string, error) {
 		quorum, err := mon.New(r.ceph).QuorumStatus(ctx)
 		if err != nil {
 			return "a quorum: " + err.Error(), nil
@@ -642,5 +626,20 @@ func (r *Repair) startMon(ctx context.Context) error {
 			return "mon." + r.Mon + " to join the quorum", nil
 		}
 		return "", nil
+	})
+}
+
+// startMonAndAwait starts the kept mon, and waits until it has a running pod for which pending returns "".
+func (r *Repair) startMonAndAwait(ctx context.Context, pending func(context.Context, *corev1.Pod) (string, error)) error {
+	if err := maintenance.Resume(ctx, r.Cluster, maintenance.All, r.keptMon); err != nil {
+		return err
+	}
+
+	return r.Await(ctx, func(ctx context.Context) (string, error) {
+		pod, err := r.DaemonPod(ctx, r.Namespace, "mon."+r.Mon)
+		if err != nil {
+			return "the mon: " + err.Error(), nil
+		}
+		return pending(ctx, pod)
 	})
 }

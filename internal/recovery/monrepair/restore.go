@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
@@ -56,14 +57,10 @@ func (r *Repair) DeleteOSD(ctx context.Context, d *appsv1.Deployment) error {
 // HandOverOSDs deletes the Deployments of the OSDs, so that the operator creates its own once it resumes. Only the operator
 // knows which disk is the current one, and that Rook rotates an OSD's keys without updating its disk.
 func (r *Repair) HandOverOSDs(ctx context.Context) error {
-	if err := maintenance.StopPods(ctx, r.Cluster, r.osds...); err != nil {
+	if err := maintenance.Delete(ctx, r.Cluster, r.osds...); err != nil {
 		return err
 	}
-	for _, d := range r.OSDs() {
-		if err := r.DeleteOSD(ctx, d); err != nil {
-			return err
-		}
-	}
+	r.osds = nil
 
 	// The OSDs have all stopped at once, so none has reported the others. Ceph would believe them to be up for 15 minutes,
 	// and the operator repairs only an OSD that is down.
@@ -79,19 +76,10 @@ func (r *Repair) HandOverOSDs(ctx context.Context) error {
 // right ones from the mon's store. That happens if the keys were rotated after the backup, and in a restore without a backup,
 // which begins with a random admin key.
 func (r *Repair) StartMonAndRecoverKeys(ctx context.Context) error {
-	if err := maintenance.Resume(ctx, r.Cluster, maintenance.All, r.keptMon); err != nil {
-		return err
-	}
-
-	return r.Await(ctx, func(ctx context.Context) (string, error) {
-		pod, err := r.DaemonPod(ctx, r.Namespace, "mon."+r.Mon)
-		if err != nil {
-			return "the mon: " + err.Error(), nil
-		}
-
+	return r.startMonAndAwait(ctx, func(ctx context.Context, pod *corev1.Pod) (string, error) {
 		asking, cancel := context.WithTimeout(ctx, recovery.QuorumTimeout)
 		defer cancel()
-		_, err = mon.New(r.ceph).QuorumStatus(asking)
+		_, err := mon.New(r.ceph).QuorumStatus(asking)
 		if err == nil {
 			return "", nil
 		}

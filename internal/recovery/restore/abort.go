@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
@@ -143,14 +143,12 @@ func (r *run) removeIf(ctx context.Context, saved *unstructured.Unstructured, re
 			return nil
 		}
 
-		before := live.DeepCopy()
-		live.SetFinalizers(nil)
-		if err := r.Client.Patch(ctx, live, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})); err != nil {
+		if err := cli.Patch(ctx, r.Client, live, func(live *unstructured.Unstructured) { live.SetFinalizers(nil) }); err != nil {
 			return err
 		}
 		return r.Client.Delete(ctx, live, client.Preconditions{ResourceVersion: new(live.GetResourceVersion())})
 	})
-	if client.IgnoreNotFound(err) != nil && !meta.IsNoMatchError(err) {
+	if client.IgnoreNotFound(kube.IgnoreUninstalled(err)) != nil {
 		return cli.Explain(err, "removing "+plan.Describe(saved))
 	}
 	return nil

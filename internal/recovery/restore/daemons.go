@@ -51,10 +51,7 @@ func (r *run) deleteDaemons(ctx context.Context) error {
 		return err
 	}
 
-	if err := maintenance.StopPods(ctx, r.Cluster, earlier...); err != nil {
-		return err
-	}
-	return cli.Each(earlier, func(d *appsv1.Deployment) error { return client.IgnoreNotFound(r.Client.Delete(ctx, d)) })
+	return maintenance.Delete(ctx, r.Cluster, earlier...)
 }
 
 // createDaemons creates the stopped Deployments of one mon and the OSDs. store is nil for a rebuild. The Deployments are built

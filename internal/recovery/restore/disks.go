@@ -313,11 +313,7 @@ func (r *run) awaitFilesystemResources(ctx context.Context) error {
 		return err
 	}
 
-	return r.Await(ctx, func(ctx context.Context) (string, error) {
-		if err := r.checkClusterExists(ctx); err != nil {
-			return "", err
-		}
-
+	return r.awaitWhileClusterExists(ctx, func(ctx context.Context) (string, error) {
 		var missing []string
 		for _, p := range pools {
 			// A rebuilt store has no filesystems, so only the tags of the metadata pools show which ones there were.

@@ -33,7 +33,7 @@ func load(ctx context.Context, env recovery.Env, archive *backup.Archive, opt pl
 
 	restore := &run{plan: plan.Plan{Options: opt, Archive: archive, FromDisks: archive == nil}}
 	if restore.plan.FromDisks {
-		cluster, err := env.LocalCluster(ctx)
+		cluster, err := env.SelectedCluster(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("%w; without a backup file, the restore needs your CephCluster: see %s", err, disksGuide)
 		}
@@ -44,11 +44,6 @@ func load(ctx context.Context, env recovery.Env, archive *backup.Archive, opt pl
 		restore.plan.Mons = endpoints.Empty()
 	}
 
-	// From here on, the selected CephCluster is the one that the archive names. With a backup, it may not exist yet.
-	env.SelectedCluster = func(ctx context.Context) (*cephv1.CephCluster, error) {
-		cluster := &cephv1.CephCluster{}
-		return cluster, env.Client.Get(ctx, client.ObjectKey{Namespace: archive.Namespace, Name: archive.Cluster}, cluster)
-	}
 	restore.Cluster = recovery.Cluster{Env: env, Namespace: archive.Namespace}
 	return restore, restore.readState(ctx)
 }
@@ -235,11 +230,11 @@ func (r *run) findOperator(ctx context.Context) error {
 		return fmt.Errorf("the operator is in namespace %s, but the backup's volumes need it in %s: install it there", pod.Namespace, archive.OperatorNamespace)
 	}
 
-	for _, container := range pod.Spec.Containers {
-		if container.Name == cli.OperatorName {
-			r.operator = pods.Operator{Namespace: pod.Namespace, Image: container.Image, PullPolicy: container.ImagePullPolicy}
-		}
+	container, err := recovery.OperatorContainer(pod)
+	if err != nil {
+		return err
 	}
+	r.operator = pods.Operator{Namespace: pod.Namespace, Image: container.Image, PullPolicy: container.ImagePullPolicy}
 
 	// A pod can use only the pull secrets of its own namespace.
 	if pod.Namespace == archive.Namespace {

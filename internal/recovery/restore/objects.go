@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
@@ -24,13 +22,13 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/kit/recreate"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/kube/lenient"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/recovery"
 	"github.com/castellan-storage/castellan/internal/recovery/attach"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 	"github.com/castellan-storage/castellan/internal/recovery/restore/plan"
@@ -180,12 +178,7 @@ func withOwners(saved *unstructured.Unstructured, uids map[types.UID]types.UID) 
 			continue
 		}
 
-		// A record, such as a zone's, is valid only for the owner whose UID it holds.
-		if text, _, _ := unstructured.NestedString(obj.Object, "data", record.DataKey); text != "" && obj.GetKind() == "ConfigMap" {
-			text = strings.ReplaceAll(text, strconv.Quote(string(ref.UID)), strconv.Quote(string(newUID)))
-			_ = unstructured.SetNestedField(obj.Object, text, "data", record.DataKey) // it exists
-		}
-
+		recovery.MoveRecord(obj, ref.UID, newUID)
 		ref.UID = newUID
 		refs = append(refs, ref)
 	}

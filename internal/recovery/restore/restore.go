@@ -274,6 +274,16 @@ func (r *run) checkClusterExists(ctx context.Context) error {
 	return nil
 }
 
+// awaitWhileClusterExists is Await for a wait that the deletion of the CephCluster would make endless.
+func (r *run) awaitWhileClusterExists(ctx context.Context, pending func(context.Context) (string, error)) error {
+	return r.Await(ctx, func(ctx context.Context) (string, error) {
+		if err := r.checkClusterExists(ctx); err != nil {
+			return "", err
+		}
+		return pending(ctx)
+	})
+}
+
 // command returns the subcommand that continues the restore.
 func (r *run) command() string {
 	if r.plan.FromDisks {

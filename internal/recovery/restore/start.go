@@ -20,7 +20,6 @@ import (
 	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
-	"github.com/castellan-storage/castellan/internal/recovery"
 	"github.com/castellan-storage/castellan/internal/recovery/monrepair"
 	"github.com/castellan-storage/castellan/internal/recovery/restore/plan"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -140,10 +139,11 @@ func (r *run) start(ctx context.Context) error {
 	}
 
 	// The CephCluster exists now, also if it came from the backup.
-	r.Cluster, err = recovery.Open(ctx, r.Env)
-	if err != nil {
+	live := &cephv1.CephCluster{}
+	if err := r.Client.Get(ctx, r.Key(r.plan.Archive.Cluster), live); err != nil {
 		return err
 	}
+	r.Object = live
 	r.clusterUID = cmp.Or(r.clusterUID, r.Object.UID)
 	if err := r.save(ctx, stepObjects); err != nil {
 		return err

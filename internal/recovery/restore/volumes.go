@@ -109,10 +109,7 @@ func (r *run) awaitCeph(ctx context.Context) (found inCeph, err error) {
 // awaitVolumes reads the volumes that may lack their PVC. After a failed read, it goes on with those that it does not have yet.
 func (r *run) awaitVolumes(ctx context.Context) (found []provisioned.Volume, _ error) {
 	complete := false
-	err := r.Await(ctx, func(waiting context.Context) (string, error) {
-		if err := r.checkClusterExists(waiting); err != nil {
-			return "", err
-		}
+	err := r.awaitWhileClusterExists(ctx, func(waiting context.Context) (string, error) {
 		query, err := r.volumesToRead(waiting, found)
 		if err != nil {
 			return "", err
@@ -150,10 +147,7 @@ func (r *run) volumesToRead(ctx context.Context, read []provisioned.Volume) (pro
 
 // awaitBuckets reads the buckets once every object store can list them.
 func (r *run) awaitBuckets(ctx context.Context) (found []attach.Bucket, _ error) {
-	err := r.Await(ctx, func(ctx context.Context) (_ string, err error) {
-		if err := r.checkClusterExists(ctx); err != nil {
-			return "", err
-		}
+	err := r.awaitWhileClusterExists(ctx, func(ctx context.Context) (_ string, err error) {
 		found, err = r.readBuckets(ctx)
 		if err != nil {
 			return fmt.Sprintf("the buckets: %v", err), nil

@@ -75,6 +75,19 @@ func (w *World) Add(o client.Object) {
 // Target selects the cluster.
 func (w *World) Target() plugin.Target { return plugin.Target{Namespace: w.Namespace, Explicit: true} }
 
+// LatestCluster reads the CephCluster, as the command line does for a command.
+func (w *World) LatestCluster() *cephv1.CephCluster { return ClusterIn(w.T, w.Plugin, w.Namespace) }
+
+// ClusterIn reads the CephCluster of a namespace.
+func ClusterIn(t testing.TB, p *plugin.Plugin, namespace string) *cephv1.CephCluster {
+	t.Helper()
+	cluster, err := p.Cluster(t.Context(), plugin.Target{Namespace: namespace})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cluster
+}
+
 // Annotations returns the current annotations of osd.5.
 func (w *World) Annotations() map[string]string {
 	w.Helper()

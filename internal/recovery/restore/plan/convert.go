@@ -86,9 +86,7 @@ func (p *Plan) isLeftOut(obj object) bool {
 
 // convertPVC removes the finalizer of undelete, and updates the host in the record of an OSD's PVC.
 func (p *Plan) convertPVC(pvc object, hosts map[string]string) {
-	if controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) { // the operator adds it again if undelete is on
-		controllerutil.RemoveFinalizer(pvc, names.UndeleteFinalizer)
-	}
+	controllerutil.RemoveFinalizer(pvc, names.UndeleteFinalizer) // the operator adds it again if undelete is on
 
 	if found := p.osdOn(pvc, hosts); found != nil {
 		var record map[string]any // the annotation has more fields than wire.OSD
@@ -150,7 +148,8 @@ func convertVolume(pv object, savedPVCUID string) {
 		set(pv, string(corev1.PersistentVolumeReclaimRetain), "spec", "persistentVolumeReclaimPolicy")
 		return
 	}
-	// The restored PVC gets a new UID. With the old one in claimRef, Kubernetes would release and delete the volume.
+	// The restored PVC gets a new UID. With the old one in claimRef, Kubernetes would release and delete the volume. Without it,
+	// the volume is reserved as by volumes.Reserve. That function would also replace the reclaim policy that the user has chosen.
 	remove(pv, "spec claimRef uid")
 }
 
