@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -17,7 +18,11 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
+	"github.com/castellan-storage/castellan/internal/health"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
@@ -186,7 +191,8 @@ func PodTroubled(pod *corev1.Pod) bool {
 	return !PodReady(pod) && pod.Status.Phase != corev1.PodSucceeded
 }
 
-// Connect opens a connection to the operator of the cluster in namespace. The caller closes it.
+// Connect opens a connection to the operator of the cluster in namespace. The caller closes it. At the first slow call, the
+// user is told what holds Ceph up.
 func (p *Plugin) Connect(ctx context.Context, namespace string) (*remote.Client, error) {
 	pod, err := p.OperatorPod(ctx, namespace)
 	if err != nil {
@@ -203,7 +209,32 @@ func (p *Plugin) Connect(ctx context.Context, namespace string) (*remote.Client,
 	if err != nil {
 		return nil, fmt.Errorf("connecting to the operator: %w", err)
 	}
+
+	c.OnSlowCall = sync.OnceFunc(func() { p.printBlockers(context.WithoutCancel(ctx), c.Ceph(namespace), namespace) })
 	return c, nil
+}
+
+// printBlockers prints the problems that Ceph reports, such as inactive PGs. A request that hangs for those says only that it has
+// got no answer. Without a problem, nothing is printed, because the request may just have much to read.
+func (p *Plugin) printBlockers(ctx context.Context, commander ceph.Commander, namespace string) {
+	ctx, cancel := context.WithTimeout(ctx, remote.QuorumTimeout)
+	defer cancel()
+
+	// Any other failure than a timeout also ends the slow request, which then reports it.
+	reported, err := status.New(commander).Health(ctx)
+	var problems []string
+	if errors.Is(err, context.DeadlineExceeded) {
+		problems = append(problems, "the mons do not answer")
+	}
+	for _, check := range health.Checks(reported) {
+		if check.Problem {
+			problems = append(problems, OneLine(check.Message))
+		}
+	}
+
+	if len(problems) > 0 {
+		p.Progress("  waiting for Ceph: %s (see `kubectl castellan -n %s why cluster`)", kit.FewOf(problems, "; "), namespace)
+	}
 }
 
 // Tool runs ceph, rbd, rados or radosgw-admin with the operator's credentials for the cluster in

@@ -185,8 +185,17 @@ func Relay(socket string, in io.Reader, out io.Writer) error {
 	return err
 }
 
+// SlowCall is how long a call runs before it counts as slow. It is longer than QuorumTimeout, so that the cause can be looked for
+// with a call of that limit. Both together are shorter than ceph.DefaultTimeout, so that the cause is known when the call fails.
+const SlowCall = 8 * time.Second
+
 // Client is a connection to the operator. It is safe for concurrent use.
-type Client struct{ rpc *rpc.Client }
+type Client struct {
+	// OnSlowCall runs beside each call that takes longer than SlowCall. Set it before the connection is used.
+	OnSlowCall func()
+
+	rpc *rpc.Client
+}
 
 // Connect starts relay, which must lead to a Server, and waits for the first answer. The error is
 // that of relay if it ends before. The connection lasts until Close, or until relay returns.
@@ -200,7 +209,7 @@ func Connect(ctx context.Context, relay func(in io.Reader, out io.Writer) error)
 		out.CloseWithError(err)
 	}()
 
-	c := &Client{jsonrpc.NewClient(stream{replies, requests, func() {}})}
+	c := &Client{OnSlowCall: func() {}, rpc: jsonrpc.NewClient(stream{replies, requests, func() {}})}
 	_, err := c.call[bool](ctx, "Ping", true)
 	if errors.Is(err, rpc.ErrShutdown) {
 		// The relay has already ended. A read from its closed pipe returns the error that says why.
@@ -218,6 +227,8 @@ func (c *Client) Close() { _ = c.rpc.Close() }
 
 // call calls a method of the operator's session, and returns early if ctx ends.
 func (c *Client) call[T any](ctx context.Context, method string, args any) (zero T, _ error) {
+	defer time.AfterFunc(SlowCall, c.OnSlowCall).Stop()
+
 	var reply T
 	done := make(chan error, 1)
 	go func() { done <- c.rpc.Call("Operator."+method, args, &reply) }()

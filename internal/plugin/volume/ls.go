@@ -91,6 +91,9 @@ type Query struct {
 // loadTimeout is how long Top waits for the first counts.
 const loadTimeout = 30 * time.Second
 
+// timeAfterHang is how long all remaining reads of a listing may take once one has timed out.
+const timeAfterHang = 25 * time.Second
+
 // cephVolume is an RBD image or a CephFS subvolume.
 type cephVolume struct {
 	name string
@@ -174,19 +177,36 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 	if q.Top {
 		rows = withLoads(rows, loads)
 	} else if cephErr == nil {
-		listing.noteFailure("the former PVCs of orphans, and the times, may be missing", l.addRecords(ctx, rows))
+		listing.complete(ctx, rows, l.addRecords, "the former PVCs of orphans, and the times, may be missing")
 	}
 
 	rows = slices.DeleteFunc(rows, func(r Row) bool { return !q.selects(r) })
-	listing.noteFailure("the images could not be read", l.addImageUse(ctx, rows))
-	listing.noteFailure("a volume that is served from a snapshot may be shown as a subvolume", l.nameBackingSnapshots(ctx, rows))
-	listing.noteFailure("not all subvolumes could be read", l.addSubvolumeUse(ctx, rows))
+	listing.complete(ctx, rows, l.addImageUse, "the images could not be read")
+	listing.complete(ctx, rows, l.nameBackingSnapshots, "a volume that is served from a snapshot may be shown as a subvolume")
+	listing.complete(ctx, rows, l.addSubvolumeUse, "not all subvolumes could be read")
 	if advice := plugin.ReclaimAdvice(cluster); advice != "" && !q.Top {
 		listing.Notes = append(listing.Notes, "Ceph is low on space, and "+advice)
 	}
 
 	listing.setRows(slices.DeleteFunc(rows, func(row Row) bool { return row.State == snapshotRetained }))
 	return listing, ctx.Err()
+}
+
+// complete adds details from Ceph to the rows, and notes the consequence if that fails. Each further read could wait for the same
+// inactive PG, so after a timeout they share timeAfterHang.
+func (l *Listing) complete(ctx context.Context, rows []Row, add func(context.Context, []Row) error, consequence string) {
+	if !l.giveUpAt.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, l.giveUpAt)
+		defer cancel()
+	}
+
+	began := time.Now()
+	err := add(ctx, rows)
+	l.noteFailure(consequence, err)
+	if err != nil && time.Since(began) > remote.SlowCall {
+		l.giveUpAt = cmp.Or(l.giveUpAt, time.Now().Add(timeAfterHang))
+	}
 }
 
 // noteFailure adds a note about what a failed read means for the listing. err may be nil.

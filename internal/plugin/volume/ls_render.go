@@ -27,6 +27,8 @@ type Listing struct {
 	now   time.Time
 	// readFailed means that one of the Notes is about a failed read.
 	readFailed bool
+	// giveUpAt is when the reads from Ceph end. It is zero until one of them has timed out.
+	giveUpAt time.Time
 }
 
 // Render writes a table, and then the notes.
