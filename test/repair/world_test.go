@@ -112,7 +112,7 @@ func newWorld(t *testing.T) *world {
 			delete(d.Labels, "ceph_daemon_id")
 		}
 		d.Spec.Template.Labels = d.Labels
-		d.Spec.Template.Spec.Containers = []corev1.Container{{Name: kind}}
+		d.Spec.Template.Spec.Containers = []corev1.Container{{Name: strings.Replace(kind, "operator", plugin.OperatorName, 1)}}
 		d.Spec.Template.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "ROOK_OSD_UUID", Value: "uuid-" + id}}
 		w.add(d, &corev1.Service{ObjectMeta: named(d.Name)})
 	}
