@@ -1,6 +1,8 @@
 package v1
 
 import (
+	"cmp"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -368,10 +370,7 @@ type SnapshotSchedule struct {
 // PoolName returns the name of the pool in Ceph: spec.name when it is set, the object's name
 // otherwise.
 func (p *CephBlockPool) PoolName() string {
-	if p.Spec.Name != "" {
-		return p.Spec.Name
-	}
-	return p.Name
+	return cmp.Or(p.Spec.Name, p.Name)
 }
 
 func init() { SchemeBuilder.Register(&CephBlockPool{}, &CephBlockPoolList{}) }

@@ -1,6 +1,8 @@
 package v1
 
 import (
+	"cmp"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -149,10 +151,7 @@ type CephBlockPoolRadosNamespaceStatus struct {
 // NameOrImplicit returns spec.name, or metadata.name if that is unset. Unlike RadosNamespace, it returns
 // ImplicitRadosNamespace for the default namespace.
 func (n *CephBlockPoolRadosNamespace) NameOrImplicit() string {
-	if n.Spec.Name != "" {
-		return n.Spec.Name
-	}
-	return n.Name
+	return cmp.Or(n.Spec.Name, n.Name)
 }
 
 // RadosNamespace returns the name of the namespace in Ceph. It is empty for the default (unnamed)

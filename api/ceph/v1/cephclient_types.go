@@ -1,6 +1,7 @@
 package v1
 
 import (
+	"cmp"
 	"regexp"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -110,10 +111,7 @@ const clientSecretPrefix = "rook-ceph-client-"
 // ClientName returns the user's name in Ceph without "client.": spec.name when it is set, the
 // object's name otherwise.
 func (c *CephClient) ClientName() string {
-	if c.Spec.Name != "" {
-		return c.Spec.Name
-	}
-	return c.Name
+	return cmp.Or(c.Spec.Name, c.Name)
 }
 
 // EntityName returns the user's name in Ceph as "auth" commands accept it.
@@ -124,10 +122,7 @@ func (c *CephClient) EntityName() string {
 // SecretName returns spec.secretName, or a default derived from metadata.name (spec.name may not
 // be a valid Secret name).
 func (c *CephClient) SecretName() string {
-	if c.Spec.SecretName != "" {
-		return c.Spec.SecretName
-	}
-	return clientSecretPrefix + c.Name
+	return cmp.Or(c.Spec.SecretName, clientSecretPrefix+c.Name)
 }
 
 // ReservedClientName reports whether a user name (without "client.") is reserved for the operator,

@@ -1,6 +1,8 @@
 package v1
 
 import (
+	"cmp"
+
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -132,10 +134,7 @@ func (m *MonSpec) EffectiveFailureDomainLabel() string {
 	if m.StretchCluster != nil && m.StretchCluster.FailureDomainLabel != "" {
 		return m.StretchCluster.FailureDomainLabel
 	}
-	if m.FailureDomainLabel != "" {
-		return m.FailureDomainLabel
-	}
-	return corev1.LabelTopologyZone
+	return cmp.Or(m.FailureDomainLabel, corev1.LabelTopologyZone)
 }
 
 // ArbiterZone returns the name of the zone that only breaks ties; empty when the cluster is not

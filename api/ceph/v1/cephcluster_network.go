@@ -1,5 +1,7 @@
 package v1
 
+import "cmp"
+
 // NetworkProviderType is the kind of network that Ceph daemons use.
 type NetworkProviderType string
 
@@ -191,18 +193,7 @@ func (n *NetworkSpec) RequiresMsgr2() bool {
 
 // EffectiveIPFamily returns the IP family or its default, IPv4.
 func (n *NetworkSpec) EffectiveIPFamily() IPFamilyType {
-	if n.IPFamily == "" {
-		return IPv4
-	}
-	return n.IPFamily
-}
-
-// IsHost reports whether mgrs use host networking, defaulting to the cluster's setting.
-func (m *MgrSpec) IsHost(cluster *NetworkSpec) bool {
-	if m.HostNetwork != nil {
-		return *m.HostNetwork
-	}
-	return cluster.IsHost()
+	return cmp.Or(n.IPFamily, IPv4)
 }
 
 // ClusterSecuritySpec configures the keys of a cluster.

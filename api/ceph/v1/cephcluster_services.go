@@ -1,6 +1,7 @@
 package v1
 
 import (
+	"cmp"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -118,20 +119,9 @@ type CephExporterSpec struct {
 	Port *int32 `json:"port,omitempty"`
 }
 
-// EffectivePort returns the port of the prometheus module or its default.
-func (m *MonitoringSpec) EffectivePort() int {
-	if m.Port == 0 {
-		return DefaultMetricsPort
-	}
-	return m.Port
-}
-
 // EffectiveExternalPort returns the port of external mgrs or its default.
 func (m *MonitoringSpec) EffectiveExternalPort() int {
-	if m.ExternalMgrPrometheusPort == 0 {
-		return DefaultMetricsPort
-	}
-	return int(m.ExternalMgrPrometheusPort)
+	return cmp.Or(int(m.ExternalMgrPrometheusPort), DefaultMetricsPort)
 }
 
 // EffectiveExporterPort returns the port of the exporters or its default.

@@ -178,23 +178,6 @@ func TestNetworkSpec(t *testing.T) {
 	}
 }
 
-func TestMgrHostNetworkOverridesTheCluster(t *testing.T) {
-	for _, tc := range []struct {
-		title   string
-		mgr     MgrSpec
-		cluster NetworkSpec
-		want    bool
-	}{
-		{title: "unset follows the cluster", cluster: NetworkSpec{Provider: "host"}, want: true},
-		{title: "false in a cluster on the host network", mgr: MgrSpec{HostNetwork: new(false)}, cluster: NetworkSpec{Provider: "host"}, want: false},
-		{title: "true in a cluster on the pod network", mgr: MgrSpec{HostNetwork: new(true)}, want: true},
-	} {
-		if got := tc.mgr.IsHost(&tc.cluster); got != tc.want {
-			t.Errorf("%s: IsHost = %v, want %v", tc.title, got, tc.want)
-		}
-	}
-}
-
 // A daemon gets the settings under the key "all", with those under its own key on top.
 func TestPerDaemon(t *testing.T) {
 	placement := PlacementSpec{
@@ -244,20 +227,20 @@ func TestPorts(t *testing.T) {
 		}
 	}
 
-	type metricsPorts struct{ mgr, externalMgr, exporter int }
+	type metricsPorts struct{ externalMgr, exporter int }
 	for _, tc := range []struct {
 		title string
 		spec  MonitoringSpec
 		want  metricsPorts
 	}{
-		{title: "default ports", want: metricsPorts{mgr: 9283, externalMgr: 9283, exporter: 9926}},
+		{title: "default ports", want: metricsPorts{externalMgr: 9283, exporter: 9926}},
 		{
 			title: "explicit ports",
-			spec:  MonitoringSpec{Port: 1, ExternalMgrPrometheusPort: 2, Exporter: &CephExporterSpec{Port: new(int32(3))}},
-			want:  metricsPorts{mgr: 1, externalMgr: 2, exporter: 3},
+			spec:  MonitoringSpec{ExternalMgrPrometheusPort: 2, Exporter: &CephExporterSpec{Port: new(int32(3))}},
+			want:  metricsPorts{externalMgr: 2, exporter: 3},
 		},
 	} {
-		got := metricsPorts{mgr: tc.spec.EffectivePort(), externalMgr: tc.spec.EffectiveExternalPort(), exporter: int(tc.spec.EffectiveExporterPort())}
+		got := metricsPorts{externalMgr: tc.spec.EffectiveExternalPort(), exporter: int(tc.spec.EffectiveExporterPort())}
 		if got != tc.want {
 			t.Errorf("%s: got %+v, want %+v", tc.title, got, tc.want)
 		}

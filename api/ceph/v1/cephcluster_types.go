@@ -1,6 +1,7 @@
 package v1
 
 import (
+	"cmp"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -291,18 +292,12 @@ type SanitizeDisksSpec struct {
 
 // EffectiveMethod returns the method or its default, quick.
 func (s SanitizeDisksSpec) EffectiveMethod() SanitizeMethodProperty {
-	if s.Method == "" {
-		return SanitizeMethodQuick
-	}
-	return s.Method
+	return cmp.Or(s.Method, SanitizeMethodQuick)
 }
 
 // EffectiveDataSource returns the data source or its default, zero.
 func (s SanitizeDisksSpec) EffectiveDataSource() SanitizeDataSourceProperty {
-	if s.DataSource == "" {
-		return SanitizeDataSourceZero
-	}
-	return s.DataSource
+	return cmp.Or(s.DataSource, SanitizeDataSourceZero)
 }
 
 // EffectiveIteration returns the number of passes, at least 1.

@@ -1,6 +1,8 @@
 package v1
 
 import (
+	"cmp"
+
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -69,10 +71,7 @@ const (
 
 // EffectiveDeploymentStrategy returns the strategy or its default, Auto.
 func (s *CephCOSIDriverSpec) EffectiveDeploymentStrategy() COSIDeploymentStrategy {
-	if s.DeploymentStrategy == "" {
-		return COSIDeploymentStrategyAuto
-	}
-	return s.DeploymentStrategy
+	return cmp.Or(s.DeploymentStrategy, COSIDeploymentStrategyAuto)
 }
 
 func init() {

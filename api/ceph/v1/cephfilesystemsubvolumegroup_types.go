@@ -1,6 +1,8 @@
 package v1
 
 import (
+	"cmp"
+
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -153,10 +155,7 @@ type CephFilesystemSubVolumeGroupStatus struct {
 // GroupName returns the name of the group in Ceph: spec.name when it is set, the object's name
 // otherwise.
 func (g *CephFilesystemSubVolumeGroup) GroupName() string {
-	if g.Spec.Name != "" {
-		return g.Spec.Name
-	}
-	return g.Name
+	return cmp.Or(g.Spec.Name, g.Name)
 }
 
 // ClusterID returns the CSI cluster ID of this group: spec.clusterID, or the hash of "<kubernetes

@@ -1,6 +1,8 @@
 package v1
 
 import (
+	"cmp"
+
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -339,10 +341,7 @@ func (n *CephNFS) RADOSNamespace() string { return n.Name }
 
 // EffectivePort returns the TCP port of NFS, with defaults applied.
 func (s *GaneshaServerSpec) EffectivePort() int32 {
-	if s.Port == 0 {
-		return DefaultNFSPort
-	}
-	return s.Port
+	return cmp.Or(s.Port, DefaultNFSPort)
 }
 
 // UsesHostNetwork reports whether the servers run on the host network. clusterUsesHost is the cluster's setting,
@@ -356,10 +355,7 @@ func (s *GaneshaServerSpec) UsesHostNetwork(clusterUsesHost bool) bool {
 
 // EffectivePrincipalName returns the service part of the principal, with defaults applied.
 func (k *KerberosSpec) EffectivePrincipalName() string {
-	if k.PrincipalName == "" {
-		return DefaultKerberosPrincipalName
-	}
-	return k.PrincipalName
+	return cmp.Or(k.PrincipalName, DefaultKerberosPrincipalName)
 }
 
 func init() { SchemeBuilder.Register(&CephNFS{}, &CephNFSList{}) }

@@ -211,19 +211,10 @@ func (s *NVMeOFGatewaySpec) EffectivePorts() NVMeOFGatewayPorts {
 		ports = *s.Ports
 	}
 
-	for _, field := range []struct {
-		port      *int32
-		byDefault int32
-	}{
-		{&ports.IOPort, DefaultNVMeOFIOPort},
-		{&ports.GatewayPort, DefaultNVMeOFGatewayPort},
-		{&ports.MonitorPort, DefaultNVMeOFMonitorPort},
-		{&ports.DiscoveryPort, DefaultNVMeOFDiscoveryPort},
-	} {
-		if *field.port == 0 {
-			*field.port = field.byDefault
-		}
-	}
+	ports.IOPort = cmp.Or(ports.IOPort, DefaultNVMeOFIOPort)
+	ports.GatewayPort = cmp.Or(ports.GatewayPort, DefaultNVMeOFGatewayPort)
+	ports.MonitorPort = cmp.Or(ports.MonitorPort, DefaultNVMeOFMonitorPort)
+	ports.DiscoveryPort = cmp.Or(ports.DiscoveryPort, DefaultNVMeOFDiscoveryPort)
 	return ports
 }
 

@@ -1,6 +1,8 @@
 package v1
 
 import (
+	"cmp"
+
 	corev1 "k8s.io/api/core/v1"
 )
 
@@ -174,14 +176,6 @@ func (g *GatewaySpec) EffectivePort() int32 {
 	return g.Port
 }
 
-// IsHost reports whether gateways use host networking, defaulting to the cluster's setting.
-func (g *GatewaySpec) IsHost(cluster *NetworkSpec) bool {
-	if g.HostNetwork != nil {
-		return *g.HostNetwork
-	}
-	return cluster.IsHost()
-}
-
 // IsDashboardEnabled reports whether the store is shown in the dashboard;
 // unset means yes.
 func (g *GatewaySpec) IsDashboardEnabled() bool {
@@ -190,8 +184,5 @@ func (g *GatewaySpec) IsDashboardEnabled() bool {
 
 // Host returns the name of an endpoint, or its IP when it has no name.
 func (e EndpointAddress) Host() string {
-	if e.Hostname != "" {
-		return e.Hostname
-	}
-	return e.IP
+	return cmp.Or(e.Hostname, e.IP)
 }

@@ -60,16 +60,6 @@ func TestGateway(t *testing.T) {
 	}
 }
 
-func TestGatewayHostNetworkOverridesTheCluster(t *testing.T) {
-	cluster := &NetworkSpec{Provider: NetworkProviderHost}
-	if !(&GatewaySpec{}).IsHost(cluster) {
-		t.Error("IsHost = false without hostNetwork, want the cluster's host network")
-	}
-	if (&GatewaySpec{HostNetwork: new(false)}).IsHost(cluster) {
-		t.Error("IsHost = true with hostNetwork false, want that to override the cluster")
-	}
-}
-
 func TestDefaultPlacement(t *testing.T) {
 	ordinary := PoolPlacementSpec{Name: "a", MetadataPoolName: "m", DataPoolName: "d"}
 	namedDefault := PoolPlacementSpec{Name: "default", MetadataPoolName: "m", DataPoolName: "d"}

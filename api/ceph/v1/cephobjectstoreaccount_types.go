@@ -1,6 +1,8 @@
 package v1
 
 import (
+	"cmp"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -111,10 +113,7 @@ type ObjectStoreAccountStatus struct {
 
 // EffectiveName returns the name of the account in Ceph.
 func (a *CephObjectStoreAccount) EffectiveName() string {
-	if a.Spec.Name == "" {
-		return a.Name
-	}
-	return a.Spec.Name
+	return cmp.Or(a.Spec.Name, a.Name)
 }
 
 // RootUserWanted reports whether the account is to have a root user.

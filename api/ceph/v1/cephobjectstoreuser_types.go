@@ -1,6 +1,8 @@
 package v1
 
 import (
+	"cmp"
+
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -244,18 +246,12 @@ type SecretReference struct {
 
 // StoreNamespace returns the namespace of the user's store.
 func (u *CephObjectStoreUser) StoreNamespace() string {
-	if u.Spec.ClusterNamespace == "" {
-		return u.Namespace
-	}
-	return u.Spec.ClusterNamespace
+	return cmp.Or(u.Spec.ClusterNamespace, u.Namespace)
 }
 
 // EffectiveDisplayName returns the display name or its default.
 func (u *CephObjectStoreUser) EffectiveDisplayName() string {
-	if u.Spec.DisplayName == "" {
-		return u.Name
-	}
-	return u.Spec.DisplayName
+	return cmp.Or(u.Spec.DisplayName, u.Name)
 }
 
 // SecretName returns the Secret with the user's keys.

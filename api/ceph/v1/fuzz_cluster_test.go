@@ -14,10 +14,10 @@ func FuzzDecodeCephCluster(f *testing.F) {
 		s := &c.Spec
 		_, _, _ = s.IsExternal(), s.IsStretchCluster(), s.EffectiveOSDWait()
 		_, _, _ = s.Mon.EffectiveZones(), s.Mon.EffectiveFailureDomainLabel(), s.Mon.ArbiterZone()
-		_, _, _ = s.Mon.ClaimFor("a").ToPVC(), s.Mgr.EffectiveCount(), s.Mgr.IsHost(&s.Network)
+		_, _ = s.Mon.ClaimFor("a").ToPVC(), s.Mgr.EffectiveCount()
 		_, _, _ = s.Network.RequiresMsgr2(), s.Network.IsMultus(), s.Network.EffectiveIPFamily()
 		_, _, _ = s.Dashboard.EffectivePort(), s.LogCollector.EffectivePeriodicity(), s.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
-		_, _, _ = s.Monitoring.EffectivePort(), s.Monitoring.EffectiveExternalPort(), s.Monitoring.EffectiveExporterPort()
+		_, _ = s.Monitoring.EffectiveExternalPort(), s.Monitoring.EffectiveExporterPort()
 		_, _ = s.CleanupPolicy.HasDataDirCleanPolicy(), s.CleanupPolicy.SanitizeDisks.EffectiveIteration()
 		_, _ = s.Labels.ForDaemon(KeyMon), s.Annotations.ForDaemon(KeyMon)
 		_, _ = s.Placement.ForDaemon(KeyOSD), s.PriorityClassNames.ForDaemon(KeyOSD)
@@ -50,7 +50,7 @@ func FuzzDecodeCephObjectStore(f *testing.F) {
 		_ = s.DeepCopy()
 		_, _, _ = s.Spec.IsMultisite(), s.Spec.IsExternal(), s.ServiceDomainName()
 		_, _, _ = s.Spec.Gateway.EffectiveInstances(), s.Spec.Gateway.EffectivePort(), s.Spec.Gateway.HasTLS()
-		_, _ = s.Spec.Gateway.IsHost(&NetworkSpec{}), s.Spec.Gateway.IsDashboardEnabled()
+		_ = s.Spec.Gateway.IsDashboardEnabled()
 		_ = s.Spec.Protocols.IsS3Enabled()
 		if p, ok := s.Spec.SharedPools.DefaultPlacement(); !ok && p.Name != "" {
 			panic("DefaultPlacement found no placement, but returned a name")

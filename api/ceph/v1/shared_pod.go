@@ -1,6 +1,7 @@
 package v1
 
 import (
+	"cmp"
 	"maps"
 
 	corev1 "k8s.io/api/core/v1"
@@ -97,15 +98,9 @@ func (p Placement) Merge(with Placement) Placement {
 	merged := *p.DeepCopy()
 	overlay := with.DeepCopy()
 
-	if overlay.NodeAffinity != nil {
-		merged.NodeAffinity = overlay.NodeAffinity
-	}
-	if overlay.PodAffinity != nil {
-		merged.PodAffinity = overlay.PodAffinity
-	}
-	if overlay.PodAntiAffinity != nil {
-		merged.PodAntiAffinity = overlay.PodAntiAffinity
-	}
+	merged.NodeAffinity = cmp.Or(overlay.NodeAffinity, merged.NodeAffinity)
+	merged.PodAffinity = cmp.Or(overlay.PodAffinity, merged.PodAffinity)
+	merged.PodAntiAffinity = cmp.Or(overlay.PodAntiAffinity, merged.PodAntiAffinity)
 
 	merged.Tolerations = append(merged.Tolerations, overlay.Tolerations...)
 	if overlay.TopologySpreadConstraints != nil { // an empty list clears them

@@ -1,6 +1,8 @@
 package v1
 
 import (
+	"cmp"
+
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -254,16 +256,10 @@ func (p *PoolSpec) IsCompressionEnabled() bool {
 
 // EffectiveFailureDomain returns the failure domain or its default, host.
 func (p *PoolSpec) EffectiveFailureDomain() string {
-	if p.FailureDomain == "" {
-		return DefaultFailureDomain
-	}
-	return p.FailureDomain
+	return cmp.Or(p.FailureDomain, DefaultFailureDomain)
 }
 
 // EffectiveSubFailureDomain returns the CRUSH type inside a failure domain or its default, host.
 func (r *ReplicatedSpec) EffectiveSubFailureDomain() string {
-	if r.SubFailureDomain == "" {
-		return DefaultFailureDomain
-	}
-	return r.SubFailureDomain
+	return cmp.Or(r.SubFailureDomain, DefaultFailureDomain)
 }

@@ -1,5 +1,7 @@
 package v1
 
+import "cmp"
+
 // KeyManagementServiceSpec specifies where encryption keys are stored.
 type KeyManagementServiceSpec struct {
 	// ConnectionDetails are the settings of the key management service, with upper case names. KMS_PROVIDER selects
@@ -21,11 +23,6 @@ func (k KeyManagementServiceSpec) IsEnabled() bool {
 	return len(k.ConnectionDetails) > 0
 }
 
-// Provider returns KMS_PROVIDER, empty for Kubernetes Secrets.
-func (k KeyManagementServiceSpec) Provider() string {
-	return k.ConnectionDetails["KMS_PROVIDER"]
-}
-
 // KeyRotationSpec rotates the keys that encrypt OSDs at rest on a schedule.
 type KeyRotationSpec struct {
 	// Enabled turns on rotation. It applies to encrypted OSDs on PVCs.
@@ -41,10 +38,7 @@ const DefaultKeyRotationSchedule = "@weekly"
 
 // EffectiveSchedule returns the schedule or its default.
 func (k KeyRotationSpec) EffectiveSchedule() string {
-	if k.Schedule == "" {
-		return DefaultKeyRotationSchedule
-	}
-	return k.Schedule
+	return cmp.Or(k.Schedule, DefaultKeyRotationSchedule)
 }
 
 // SecuritySpec is where keys are stored and how they rotate.
