@@ -108,3 +108,45 @@ func Float(value string, lo, hi float64) (f float64, problem string) {
 func IsCrushName(s string) bool { return crushName.MatchString(s) }
 
 var crushName = regexp.MustCompile(`^[\w.~][\w.~-]*$`)
+
+// HasControl reports whether a text has an ASCII control character, such as a line break.
+func HasControl(text string) bool {
+	return strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f })
+}
+
+// Field is a key in a map of settings, together with the variable that takes its value.
+type Field struct {
+	key, hint string
+	set       func(value string) (problem string)
+}
+
+// FieldOf returns the Field that stores the result of parse in target. hint describes a valid value.
+func FieldOf[T any](key string, target *T, parse func(value string) (_ T, problem string), hint string) Field {
+	return Field{key: key, hint: hint, set: func(value string) (problem string) {
+		*target, problem = parse(value)
+		return problem
+	}}
+}
+
+// Fields are all keys of one map of settings.
+type Fields []Field
+
+// Keys returns the keys in their order.
+func (all Fields) Keys() (keys []string) {
+	for _, field := range all {
+		keys = append(keys, field.key)
+	}
+	return keys
+}
+
+// Set parses a value into the variable for key. It returns one problem if the key is unknown or the value is invalid.
+func (all Fields) Set(key, value string) []Problem {
+	i := slices.IndexFunc(all, func(field Field) bool { return field.key == key })
+	if i < 0 {
+		return []Problem{UnknownKey(key, all.Keys())}
+	}
+	if problem := all[i].set(value); problem != "" {
+		return []Problem{{Key: key, Problem: problem, Hint: all[i].hint}}
+	}
+	return nil
+}

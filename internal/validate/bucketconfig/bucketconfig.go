@@ -56,9 +56,7 @@ type Config struct {
 }
 
 // Known returns all keys.
-func Known() []string {
-	return []string{MaxObjects, MaxSize, BucketMaxObjects, BucketMaxSize, BucketPolicy, BucketLifecycle, BucketOwner}
-}
+func Known() []string { return new(Config).fields().Keys() }
 
 // DefaultAllowed returns the default allowlist: the keys that cannot expose another user's data.
 func DefaultAllowed() []string {
@@ -103,48 +101,26 @@ func Parse(config map[string]string, allowed []string) (Config, []validate.Probl
 		if key == BucketPolicy {
 			value = config[key]
 		}
-		problem, hint, known := parsed.set(key, value)
-		switch {
-		case !known:
-			problems = append(problems, validate.UnknownKey(key, Known()))
-		case problem != "":
-			problems = append(problems, validate.Problem{Key: key, Problem: problem, Hint: hint})
-		}
+		problems = append(problems, parsed.fields().Set(key, value)...)
 	}
 
 	return parsed, problems
 }
 
-// set parses a value into the field for key. problem is empty if the value is valid. hint describes a valid value,
-// and is returned in either case. known is false for an unknown key.
-func (c *Config) set(key, value string) (problem, hint string, known bool) {
+// fields binds each key to its field of c.
+func (c *Config) fields() validate.Fields {
 	const numberHint = "use a whole number, for example 1000"
 	const sizeHint = "use a quantity, for example 10Gi"
 
-	switch key {
-	case MaxObjects:
-		c.MaxObjects, problem = parseQuantity(value)
-		return problem, numberHint, true
-	case MaxSize:
-		c.MaxSize, problem = parseQuantity(value)
-		return problem, sizeHint, true
-	case BucketMaxObjects:
-		c.BucketMaxObjects, problem = parseQuantity(value)
-		return problem, numberHint, true
-	case BucketMaxSize:
-		c.BucketMaxSize, problem = parseQuantity(value)
-		return problem, sizeHint, true
-	case BucketPolicy:
-		c.BucketPolicy, problem = parsePolicy(value)
-		return problem, "use an S3 bucket policy as JSON, with a Statement that has Effect, Action and Resource", true
-	case BucketLifecycle:
-		c.BucketLifecycle, problem = parseLifecycle(value)
-		return problem, "use an S3 lifecycle configuration as JSON, with Rules that each have a Status", true
-	case BucketOwner:
-		c.BucketOwner, problem = parseOwner(value)
-		return problem, "use the name of a store user, such as a CephObjectStoreUser", true
+	return validate.Fields{
+		validate.FieldOf(MaxObjects, &c.MaxObjects, parseQuantity, numberHint),
+		validate.FieldOf(MaxSize, &c.MaxSize, parseQuantity, sizeHint),
+		validate.FieldOf(BucketMaxObjects, &c.BucketMaxObjects, parseQuantity, numberHint),
+		validate.FieldOf(BucketMaxSize, &c.BucketMaxSize, parseQuantity, sizeHint),
+		validate.FieldOf(BucketPolicy, &c.BucketPolicy, parsePolicy, "use an S3 bucket policy as JSON, with a Statement that has Effect, Action and Resource"),
+		validate.FieldOf(BucketLifecycle, &c.BucketLifecycle, parseLifecycle, "use an S3 lifecycle configuration as JSON, with Rules that each have a Status"),
+		validate.FieldOf(BucketOwner, &c.BucketOwner, parseOwner, "use the name of a store user, such as a CephObjectStoreUser"),
 	}
-	return "", "", false
 }
 
 // parseQuantity reads a whole, non-negative number with or without a unit. Like the other parse functions, it
@@ -265,7 +241,7 @@ func parseOwner(value string) (string, string) {
 		return "", fmt.Sprintf("%q starts with '-'", value)
 	case len(value) > maxOwner:
 		return "", fmt.Sprintf("it has %d bytes, more than %d", len(value), maxOwner)
-	case strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r == 0x7f }):
+	case validate.HasControl(value):
 		return "", "it contains a control character or a line break"
 	}
 	return value, ""

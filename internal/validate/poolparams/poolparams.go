@@ -45,74 +45,83 @@ type parameter struct {
 // (mon_max_pool_pg_num).
 const maxPGs = 65536
 
-// parameterFor returns what Ceph 19 and 20 accept for a key of `osd pool set` (Ceph's
-// documentation, "Pools", "Setting Pool Values").
-func parameterFor(key string) (parameter, bool) {
-	switch key {
-	case "pg_num", "pgp_num":
-		return parameter{kind: integer, lo: 1, hi: maxPGs}, true
-	case "pg_num_min", "pg_num_max":
-		// 0 resets a bound. The mons accept any number, but the autoscaler of Ceph 20.2.5 crashes unless it is a power of two.
-		return parameter{kind: pgBound}, true
-	case "size":
-		return parameter{kind: integer, lo: 1, hi: 10}, true
-	case "min_size":
-		return parameter{kind: integer, lo: 1, hi: 255}, true
-	case "crush_rule", "dedup_tier":
-		return parameter{kind: name}, true
-	case "pg_autoscale_mode":
-		return parameter{kind: word, words: []string{"on", "off", "warn"}}, true
-	case "pg_autoscale_bias":
-		return parameter{kind: float, lo: 0, hi: 1000}, true
-	case "target_size_ratio":
-		return parameter{kind: float, lo: 0, hi: math.MaxFloat32}, true
-	case "target_size_bytes", "target_max_bytes", "dedup_cdc_chunk_size",
-		"compression_min_blob_size", "compression_max_blob_size", "csum_min_block", "csum_max_block":
-		return parameter{kind: bytes}, true
-	case "target_max_objects", "hit_set_count", "hit_set_period", "hit_set_search_last_n",
-		"cache_min_flush_age", "cache_min_evict_age", "min_read_recency_for_promote", "min_write_recency_for_promote":
-		return parameter{kind: integer, lo: 0, hi: math.MaxInt32}, true
-	case "bulk", "hashpspool", "nodelete", "nopgchange", "nosizechange", "noscrub", "nodeep-scrub",
-		"write_fadvise_dontneed", "fast_read", "allow_ec_overwrites", "allow_ec_optimizations", "eio", "use_gmt_hitset":
-		return parameter{kind: flag}, true
-	case "compression_mode":
-		return parameter{kind: word, words: []string{"none", "passive", "aggressive", "force"}}, true
-	case "compression_algorithm":
-		return parameter{kind: word, words: []string{"none", "snappy", "zlib", "zstd", "lz4"}}, true
-	case "compression_required_ratio", "cache_target_dirty_ratio", "cache_target_dirty_high_ratio", "cache_target_full_ratio", "hit_set_fpp":
-		return parameter{kind: float, lo: 0, hi: 1}, true
-	case "csum_type":
-		return parameter{kind: word, words: []string{"none", "crc32c", "crc32c_16", "crc32c_8", "xxhash32", "xxhash64"}}, true
-	case "hit_set_type":
-		return parameter{kind: word, words: []string{"bloom", "explicit_hash", "explicit_object", "none"}}, true
-	case "hit_set_grade_decay_rate", "read_ratio", "scrub_priority":
-		return parameter{kind: integer, lo: 0, hi: 100}, true
-	case "scrub_min_interval", "scrub_max_interval", "deep_scrub_interval":
-		return parameter{kind: interval}, true
-	case "recovery_priority":
-		return parameter{kind: integer, lo: -10, hi: 10}, true
-	case "recovery_op_priority":
-		return parameter{kind: integer, lo: 0, hi: 63}, true
-	case "fingerprint_algorithm":
-		return parameter{kind: word, words: []string{"none", "sha1", "sha256", "sha512"}}, true
-	case "dedup_chunk_algorithm":
-		return parameter{kind: word, words: []string{"none", "fastcdc", "fixed"}}, true
+// common and rare hold what Ceph 19 and 20 accept for each key of `osd pool set` (Ceph's documentation, "Pools", "Setting
+// Pool Values"). Hints suggest only the common keys.
+var (
+	common = map[string]parameter{
+		"allow_ec_optimizations":     {kind: flag},
+		"allow_ec_overwrites":        {kind: flag},
+		"bulk":                       {kind: flag},
+		"compression_algorithm":      {kind: word, words: []string{"none", "snappy", "zlib", "zstd", "lz4"}},
+		"compression_max_blob_size":  {kind: bytes},
+		"compression_min_blob_size":  {kind: bytes},
+		"compression_mode":           {kind: word, words: []string{"none", "passive", "aggressive", "force"}},
+		"compression_required_ratio": {kind: float, lo: 0, hi: 1},
+		"crush_rule":                 {kind: name},
+		"csum_max_block":             {kind: bytes},
+		"csum_min_block":             {kind: bytes},
+		"csum_type":                  {kind: word, words: []string{"none", "crc32c", "crc32c_16", "crc32c_8", "xxhash32", "xxhash64"}},
+		"deep_scrub_interval":        {kind: interval},
+		"eio":                        {kind: flag},
+		"fast_read":                  {kind: flag},
+		"hashpspool":                 {kind: flag},
+		"min_size":                   {kind: integer, lo: 1, hi: 255},
+		"nodeep-scrub":               {kind: flag},
+		"nodelete":                   {kind: flag},
+		"nopgchange":                 {kind: flag},
+		"noscrub":                    {kind: flag},
+		"nosizechange":               {kind: flag},
+		"pg_autoscale_bias":          {kind: float, lo: 0, hi: 1000},
+		"pg_autoscale_mode":          {kind: word, words: []string{"on", "off", "warn"}},
+		"pg_num":                     {kind: integer, lo: 1, hi: maxPGs},
+		"pg_num_max":                 {kind: pgBound},
+		"pg_num_min":                 {kind: pgBound},
+		"pgp_num":                    {kind: integer, lo: 1, hi: maxPGs},
+		"read_ratio":                 {kind: integer, lo: 0, hi: 100},
+		"recovery_op_priority":       {kind: integer, lo: 0, hi: 63},
+		"recovery_priority":          {kind: integer, lo: -10, hi: 10},
+		"scrub_max_interval":         {kind: interval},
+		"scrub_min_interval":         {kind: interval},
+		"scrub_priority":             {kind: integer, lo: 0, hi: 100},
+		"size":                       {kind: integer, lo: 1, hi: 10},
+		"target_size_bytes":          {kind: bytes},
+		"target_size_ratio":          {kind: float, lo: 0, hi: math.MaxFloat32},
+		"write_fadvise_dontneed":     {kind: flag},
 	}
-	return parameter{}, false
+	rare = map[string]parameter{
+		"cache_min_evict_age":           {kind: integer, lo: 0, hi: math.MaxInt32},
+		"cache_min_flush_age":           {kind: integer, lo: 0, hi: math.MaxInt32},
+		"cache_target_dirty_high_ratio": {kind: float, lo: 0, hi: 1},
+		"cache_target_dirty_ratio":      {kind: float, lo: 0, hi: 1},
+		"cache_target_full_ratio":       {kind: float, lo: 0, hi: 1},
+		"dedup_cdc_chunk_size":          {kind: bytes},
+		"dedup_chunk_algorithm":         {kind: word, words: []string{"none", "fastcdc", "fixed"}},
+		"dedup_tier":                    {kind: name},
+		"fingerprint_algorithm":         {kind: word, words: []string{"none", "sha1", "sha256", "sha512"}},
+		"hit_set_count":                 {kind: integer, lo: 0, hi: math.MaxInt32},
+		"hit_set_fpp":                   {kind: float, lo: 0, hi: 1},
+		"hit_set_grade_decay_rate":      {kind: integer, lo: 0, hi: 100},
+		"hit_set_period":                {kind: integer, lo: 0, hi: math.MaxInt32},
+		"hit_set_search_last_n":         {kind: integer, lo: 0, hi: math.MaxInt32},
+		"hit_set_type":                  {kind: word, words: []string{"bloom", "explicit_hash", "explicit_object", "none"}},
+		"min_read_recency_for_promote":  {kind: integer, lo: 0, hi: math.MaxInt32},
+		"min_write_recency_for_promote": {kind: integer, lo: 0, hi: math.MaxInt32},
+		"target_max_bytes":              {kind: bytes},
+		"target_max_objects":            {kind: integer, lo: 0, hi: math.MaxInt32},
+		"use_gmt_hitset":                {kind: flag},
+	}
+)
+
+func parameterFor(key string) (parameter, bool) {
+	if param, isCommon := common[key]; isCommon {
+		return param, true
+	}
+	param, isRare := rare[key]
+	return param, isRare
 }
 
 // Known returns the commonly used parameter names, which hints suggest. Check accepts some more.
-func Known() []string {
-	return []string{
-		"allow_ec_optimizations", "allow_ec_overwrites", "bulk", "compression_algorithm", "compression_max_blob_size",
-		"compression_min_blob_size", "compression_mode", "compression_required_ratio", "crush_rule", "csum_max_block",
-		"csum_min_block", "csum_type", "deep_scrub_interval", "eio", "fast_read", "hashpspool", "min_size", "nodeep-scrub",
-		"nodelete", "nopgchange", "noscrub", "nosizechange", "pg_autoscale_bias", "pg_autoscale_mode", "pg_num",
-		"pg_num_max", "pg_num_min", "pgp_num", "read_ratio", "recovery_op_priority", "recovery_priority",
-		"scrub_max_interval", "scrub_min_interval", "scrub_priority", "size", "target_size_bytes", "target_size_ratio",
-		"write_fadvise_dontneed",
-	}
-}
+func Known() []string { return validate.Keys(common) }
 
 // Check returns the problems of the parameters of a pool, sorted by key.
 func Check(parameters map[string]string) []validate.Problem {
@@ -129,8 +138,9 @@ func Check(parameters map[string]string) []validate.Problem {
 
 			problems = append(problems, validate.UnknownKey(key, Known()))
 			// Values of unknown keys must still be safe to use in a command.
-			if problem := controlCharacterProblem(parameters[key]); problem != "" {
-				problems = append(problems, validate.Problem{Key: key, Problem: problem, Hint: "put the value on one line"})
+			if validate.HasControl(parameters[key]) {
+				problems = append(problems, validate.Problem{Key: key, Problem: "its value contains a control character or a line break",
+					Hint: "put the value on one line"})
 			}
 			continue
 		}
@@ -181,6 +191,7 @@ func (p parameter) check(value string) (problem, hint string) {
 		_, problem = validate.Int(value, int64(p.lo), int64(p.hi))
 		return problem, fmt.Sprintf("use a whole number from %d to %d", int64(p.lo), int64(p.hi))
 	case pgBound:
+		// 0 resets a bound. The mons accept any number, but the autoscaler of Ceph 20.2.5 crashes unless it is a power of two.
 		n, problem := validate.Int(value, 0, maxPGs)
 		if bits.OnesCount64(uint64(n)) > 1 {
 			problem = cmp.Or(problem, value+" is not a power of two")
@@ -216,14 +227,6 @@ func (p parameter) check(value string) (problem, hint string) {
 }
 
 var validKey = regexp.MustCompile(`^[\w.][\w.-]*$`)
-
-// controlCharacterProblem returns a problem if value has a control character, and otherwise "".
-func controlCharacterProblem(value string) string {
-	if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return "its value contains a control character or a line break"
-	}
-	return ""
-}
 
 // parseBytes reads a size as Ceph does: K, Ki, KB and KiB all mean 1024.
 func parseBytes(value string) (resource.Quantity, error) {

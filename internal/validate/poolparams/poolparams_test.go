@@ -110,14 +110,6 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestEveryKnownKeyHasAType(t *testing.T) {
-	for _, k := range Known() {
-		if _, ok := parameterFor(k); !ok {
-			t.Errorf("Known lists %s, but parameterFor does not know it", k)
-		}
-	}
-}
-
 func TestConflictsWith(t *testing.T) {
 	for _, tc := range []struct {
 		parameters map[string]string

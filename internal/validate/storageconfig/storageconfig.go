@@ -70,12 +70,7 @@ type Settings struct {
 }
 
 // Known returns the keys of all settings.
-func Known() []string {
-	return []string{
-		DatabaseSizeMB, WalSizeMB, OSDsPerDevice, EncryptedDevice, MetadataDevice,
-		DeviceClass, InitialWeight, PrimaryAffinity, CrushRoot, StoreType,
-	}
-}
+func Known() []string { return new(Settings).fields().Keys() }
 
 // Parse reads the settings, and returns the problems sorted by key. A setting with a problem is
 // left unset; an empty value counts as unset.
@@ -88,70 +83,50 @@ func Parse(config map[string]string) (Settings, []validate.Problem) {
 			continue
 		}
 
-		problem, hint, known := settings.set(key, value)
-		switch {
-		case !known:
-			problems = append(problems, validate.UnknownKey(key, Known()))
-		case problem != "":
-			problems = append(problems, validate.Problem{Key: key, Problem: problem, Hint: hint})
-		}
+		problems = append(problems, settings.fields().Set(key, value)...)
 	}
 
 	return settings, problems
 }
 
-// set parses a value into the field for key. problem is empty if the value is valid. hint describes a valid value,
-// and is returned in either case. known is false for an unknown key.
-func (s *Settings) set(key, value string) (problem, hint string, known bool) {
-	switch key {
-	case DatabaseSizeMB:
-		s.DatabaseSizeMB, problem = parseSizeMB(value, MinDatabaseSizeMB)
-		return problem, "use a size in MiB of 1024 or more, for example 65536", true
-	case WalSizeMB:
-		s.WalSizeMB, problem = parseSizeMB(value, 1)
-		return problem, "use a size in MiB, for example 1024", true
-	case OSDsPerDevice:
-		var n int64
-		n, problem = validate.Int(value, 1, MaxOSDsPerDevice)
-		s.OSDsPerDevice = int(n)
-		return problem, "use the number of OSDs per disk, for example 2", true
-	case EncryptedDevice:
-		s.EncryptedDevice, problem = parseBool(value)
-		return problem, "use true or false", true
-	case MetadataDevice:
-		s.MetadataDevice, problem = parseDevice(value)
-		return problem, "use a kernel name such as nvme0n1, or better a path such as /dev/disk/by-id/...", true
-	case DeviceClass:
-		s.DeviceClass, problem = parseCrushName(value)
-		return problem, "use letters, digits, '_', '.' and '-', for example ssd", true
-	case InitialWeight:
-		s.InitialWeight, problem = parseFloat(value, maxWeight)
-		return problem, "use a weight in TiB, for example 1.0", true
-	case PrimaryAffinity:
-		s.PrimaryAffinity, problem = parseFloat(value, 1)
-		return problem, "use a number from 0 to 1, for example 0.5", true
-	case CrushRoot:
-		s.CrushRoot, problem = parseCrushName(value)
-		return problem, "use letters, digits, '_', '.' and '-', for example default", true
-	case StoreType:
-		switch value {
-		case BlueStore, BlueStoreRDR:
-			s.StoreType = value
-		default:
-			problem = fmt.Sprintf("%q is not a store type", value)
-		}
-		return problem, "use bluestore or bluestore-rdr", true
+// fields binds each key to its field of s.
+func (s *Settings) fields() validate.Fields {
+	return validate.Fields{
+		validate.FieldOf(DatabaseSizeMB, &s.DatabaseSizeMB, sizeMBFrom(MinDatabaseSizeMB), "use a size in MiB of 1024 or more, for example 65536"),
+		validate.FieldOf(WalSizeMB, &s.WalSizeMB, sizeMBFrom(1), "use a size in MiB, for example 1024"),
+		validate.FieldOf(OSDsPerDevice, &s.OSDsPerDevice, parseOSDCount, "use the number of OSDs per disk, for example 2"),
+		validate.FieldOf(EncryptedDevice, &s.EncryptedDevice, parseBool, "use true or false"),
+		validate.FieldOf(MetadataDevice, &s.MetadataDevice, parseDevice, "use a kernel name such as nvme0n1, or better a path such as /dev/disk/by-id/..."),
+		validate.FieldOf(DeviceClass, &s.DeviceClass, parseCrushName, "use letters, digits, '_', '.' and '-', for example ssd"),
+		validate.FieldOf(InitialWeight, &s.InitialWeight, floatUpTo(maxWeight), "use a weight in TiB, for example 1.0"),
+		validate.FieldOf(PrimaryAffinity, &s.PrimaryAffinity, floatUpTo(1), "use a number from 0 to 1, for example 0.5"),
+		validate.FieldOf(CrushRoot, &s.CrushRoot, parseCrushName, "use letters, digits, '_', '.' and '-', for example default"),
+		validate.FieldOf(StoreType, &s.StoreType, parseStoreType, "use bluestore or bluestore-rdr"),
 	}
-	return "", "", false
 }
 
-// parseSizeMB reads a size in MiB that is at least lo, or "0" for unset. Like the other parse functions, it returns
-// the value, or else a description of the problem.
-func parseSizeMB(value string, lo int64) (int64, string) {
-	if value == "0" {
-		return 0, ""
+func parseOSDCount(value string) (int, string) {
+	n, problem := validate.Int(value, 1, MaxOSDsPerDevice)
+	return int(n), problem
+}
+
+func parseStoreType(value string) (string, string) {
+	switch value {
+	case BlueStore, BlueStoreRDR:
+		return value, ""
 	}
-	return validate.Int(value, lo, maxSizeMB)
+	return "", fmt.Sprintf("%q is not a store type", value)
+}
+
+// sizeMBFrom returns the parser of a size in MiB that is at least lowest, or "0" for unset. Like the other parsers, that
+// returns the value, or else a description of the problem.
+func sizeMBFrom(lowest int64) func(string) (int64, string) {
+	return func(value string) (int64, string) {
+		if value == "0" {
+			return 0, ""
+		}
+		return validate.Int(value, lowest, maxSizeMB)
+	}
 }
 
 func parseBool(value string) (bool, string) {
@@ -164,12 +139,14 @@ func parseBool(value string) (bool, string) {
 	return false, fmt.Sprintf("%q is neither true nor false", value)
 }
 
-func parseFloat(value string, hi float64) (*float64, string) {
-	f, problem := validate.Float(value, 0, hi)
-	if problem != "" {
-		return nil, problem
+func floatUpTo(highest float64) func(string) (*float64, string) {
+	return func(value string) (*float64, string) {
+		f, problem := validate.Float(value, 0, highest)
+		if problem != "" {
+			return nil, problem
+		}
+		return &f, ""
 	}
-	return &f, ""
 }
 
 func parseCrushName(value string) (string, string) {

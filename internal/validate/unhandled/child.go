@@ -10,7 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 )
 
-// OfChild is like Fields, for a resource of any kind other than CephCluster. At most one of its blocks applies to obj.
+// OfChild is like Fields, for a resource of any kind other than CephCluster.
 func OfChild(obj any) (out []Field) {
 	add := func(unhandled bool, path, instead string) {
 		if unhandled {
@@ -18,43 +18,9 @@ func OfChild(obj any) (out []Field) {
 		}
 	}
 
-	checkChildProbes(obj, add)
-
 	// The pools of object stores and filesystems have a fixed application.
 	checkApplication := func(field, given, fixed string) {
 		add(cmp.Or(given, fixed) != fixed, field+".application", "it has no effect; the application is "+fixed)
-	}
-	if zone, ok := obj.(*cephv1.CephObjectZone); ok {
-		checkApplication("spec.metadataPool", zone.Spec.MetadataPool.Application, "rgw")
-		checkApplication("spec.dataPool", zone.Spec.DataPool.Application, "rgw")
-	}
-
-	if store, ok := obj.(*cephv1.CephObjectStore); ok {
-		checkApplication("spec.metadataPool", store.Spec.MetadataPool.Application, "rgw")
-		checkApplication("spec.dataPool", store.Spec.DataPool.Application, "rgw")
-
-		keystone := store.Spec.Auth.Keystone
-		security := store.Spec.Security
-		add(keystone != nil && keystone.RevocationInterval != nil, "spec.auth.keystone.revocationInterval", "it no longer exists in Ceph")
-		add(security != nil && (security.KeyRotation.Enabled || security.KeyRotation.Schedule != ""), "spec.security.keyRotation", "it applies only to OSDs")
-		if security != nil {
-			checkVault("spec.security.kms", "rgw_crypt_vault_", security.KeyManagementService.ConnectionDetails, add)
-			checkVault("spec.security.s3", "rgw_crypt_sse_s3_vault_", security.ServerSideEncryptionS3.ConnectionDetails, add)
-		}
-	}
-
-	//nolint:staticcheck // reports the deprecated field
-	if n, ok := obj.(*cephv1.CephNFS); ok {
-		rados := n.Spec.RADOS
-		otherPool := rados.Pool != "" && rados.Pool != n.RADOSPool()
-		otherNamespace := rados.Namespace != "" && rados.Namespace != n.RADOSNamespace()
-		add(otherPool || otherNamespace, "spec.rados",
-			"it has no effect; the pool is "+n.RADOSPool()+" and the namespace is "+n.RADOSNamespace())
-	}
-
-	if m, ok := obj.(*cephv1.CephRBDMirror); ok {
-		peers := m.Spec.Peers //nolint:staticcheck // reports the deprecated field
-		add(len(peers.SecretNames) > 0, "spec.peers", "it is ignored and existing peers stay; set spec.mirroring.peers.secretNames on each CephBlockPool")
 	}
 
 	checkSchedulePaths := func(schedules []cephv1.SnapshotScheduleSpec) {
@@ -63,36 +29,69 @@ func OfChild(obj any) (out []Field) {
 		}
 	}
 
-	if n, ok := obj.(*cephv1.CephBlockPoolRadosNamespace); ok && n.Spec.Mirroring != nil {
-		checkSchedulePaths(n.Spec.Mirroring.SnapshotSchedules)
-	}
+	switch o := obj.(type) {
+	case *cephv1.CephObjectZone:
+		checkApplication("spec.metadataPool", o.Spec.MetadataPool.Application, "rgw")
+		checkApplication("spec.dataPool", o.Spec.DataPool.Application, "rgw")
 
-	if p, ok := obj.(*cephv1.CephBlockPool); ok {
-		checkSchedulePaths(p.Spec.Mirroring.SnapshotSchedules)
-		checkInterval(p.Spec.StatusCheck.Mirror.Interval, "spec.statusCheck.mirror", add)
-		add(p.Spec.StatusCheck.Mirror.Timeout != "", "spec.statusCheck.mirror.timeout", onlyMonsTimeOut)
-		add(p.Spec.Mirroring.Enabled && p.Spec.IsErasureCoded(), "spec.mirroring",
-			"it has no effect on an erasure coded pool; mirror the replicated pool that holds the images' metadata")
-	}
+	case *cephv1.CephObjectStore:
+		checkProbeHandler(o.Spec.HealthCheck.ReadinessProbe, "spec.healthCheck.readinessProbe", add)
+		checkProbeHandler(o.Spec.HealthCheck.StartupProbe, "spec.healthCheck.startupProbe", add)
+		checkApplication("spec.metadataPool", o.Spec.MetadataPool.Application, "rgw")
+		checkApplication("spec.dataPool", o.Spec.DataPool.Application, "rgw")
 
-	if f, ok := obj.(*cephv1.CephFilesystem); ok {
-		checkApplication("spec.metadataPool", f.Spec.MetadataPool.Application, fs.Application)
-		for i := range f.Spec.DataPools {
-			checkApplication(fmt.Sprintf("spec.dataPools[%d]", i), f.Spec.DataPools[i].Application, fs.Application)
+		keystone := o.Spec.Auth.Keystone
+		security := o.Spec.Security
+		add(keystone != nil && keystone.RevocationInterval != nil, "spec.auth.keystone.revocationInterval", "it no longer exists in Ceph")
+		add(security != nil && (security.KeyRotation.Enabled || security.KeyRotation.Schedule != ""), "spec.security.keyRotation", "it applies only to OSDs")
+		if security != nil {
+			checkVault("spec.security.kms", "rgw_crypt_vault_", security.KeyManagementService.ConnectionDetails, add)
+			checkVault("spec.security.s3", "rgw_crypt_sse_s3_vault_", security.ServerSideEncryptionS3.ConnectionDetails, add)
 		}
-		checkInterval(f.Spec.StatusCheck.Mirror.Interval, "spec.statusCheck.mirror", add)
-		add(f.Spec.StatusCheck.Mirror.Timeout != "", "spec.statusCheck.mirror.timeout", onlyMonsTimeOut)
-		if _, invalid := Retention(f); invalid != nil {
+
+	case *cephv1.CephNFS:
+		checkProbeHandler(o.Spec.Server.LivenessProbe, "spec.server.livenessProbe", add)
+		rados := o.Spec.RADOS //nolint:staticcheck // reports the deprecated field
+		otherPool := rados.Pool != "" && rados.Pool != o.RADOSPool()
+		otherNamespace := rados.Namespace != "" && rados.Namespace != o.RADOSNamespace()
+		add(otherPool || otherNamespace, "spec.rados",
+			"it has no effect; the pool is "+o.RADOSPool()+" and the namespace is "+o.RADOSNamespace())
+
+	case *cephv1.CephRBDMirror:
+		peers := o.Spec.Peers //nolint:staticcheck // reports the deprecated field
+		add(len(peers.SecretNames) > 0, "spec.peers", "it is ignored and existing peers stay; set spec.mirroring.peers.secretNames on each CephBlockPool")
+
+	case *cephv1.CephBlockPoolRadosNamespace:
+		if o.Spec.Mirroring != nil {
+			checkSchedulePaths(o.Spec.Mirroring.SnapshotSchedules)
+		}
+
+	case *cephv1.CephBlockPool:
+		checkSchedulePaths(o.Spec.Mirroring.SnapshotSchedules)
+		checkInterval(o.Spec.StatusCheck.Mirror.Interval, "spec.statusCheck.mirror", add)
+		add(o.Spec.StatusCheck.Mirror.Timeout != "", "spec.statusCheck.mirror.timeout", onlyMonsTimeOut)
+		add(o.Spec.Mirroring.Enabled && o.Spec.IsErasureCoded(), "spec.mirroring",
+			"it has no effect on an erasure coded pool; mirror the replicated pool that holds the images' metadata")
+
+	case *cephv1.CephFilesystem:
+		checkProbeHandler(o.Spec.MetadataServer.LivenessProbe, "spec.metadataServer.livenessProbe", add)
+		checkProbeHandler(o.Spec.MetadataServer.StartupProbe, "spec.metadataServer.startupProbe", add)
+		checkApplication("spec.metadataPool", o.Spec.MetadataPool.Application, fs.Application)
+		for i := range o.Spec.DataPools {
+			checkApplication(fmt.Sprintf("spec.dataPools[%d]", i), o.Spec.DataPools[i].Application, fs.Application)
+		}
+		checkInterval(o.Spec.StatusCheck.Mirror.Interval, "spec.statusCheck.mirror", add)
+		add(o.Spec.StatusCheck.Mirror.Timeout != "", "spec.statusCheck.mirror.timeout", onlyMonsTimeOut)
+		if _, invalid := Retention(o); invalid != nil {
 			out = append(out, *invalid)
 		}
-	}
 
-	if gw, ok := obj.(*cephv1.CephNVMeOFGateway); ok {
-		ports := gw.Spec.Ports
-		portInUse := gw.Spec.EffectivePorts().GatewayPort - 1
+	case *cephv1.CephNVMeOFGateway:
+		ports := o.Spec.Ports
+		portInUse := o.Spec.EffectivePorts().GatewayPort - 1
 		otherPort := ports != nil && cmp.Or(ports.MonitorPort, portInUse) != portInUse
 		add(otherPort, "spec.ports.monitorPort", "it has no effect; the gateway uses the port below gatewayPort")
-		add(gw.Spec.ConfigMapRef != "" && len(gw.Spec.NVMeOFConfig) > 0, "spec.nvmeofConfig", "it has no effect together with spec.configMapRef")
+		add(o.Spec.ConfigMapRef != "" && len(o.Spec.NVMeOFConfig) > 0, "spec.nvmeofConfig", "it has no effect together with spec.configMapRef")
 	}
 
 	return out

@@ -13,19 +13,6 @@ func checkClusterProbes(spec *cephv1.ClusterSpec, add adder) {
 	}
 }
 
-func checkChildProbes(obj any, add adder) {
-	switch o := obj.(type) {
-	case *cephv1.CephFilesystem:
-		checkProbeHandler(o.Spec.MetadataServer.LivenessProbe, "spec.metadataServer.livenessProbe", add)
-		checkProbeHandler(o.Spec.MetadataServer.StartupProbe, "spec.metadataServer.startupProbe", add)
-	case *cephv1.CephObjectStore:
-		checkProbeHandler(o.Spec.HealthCheck.ReadinessProbe, "spec.healthCheck.readinessProbe", add)
-		checkProbeHandler(o.Spec.HealthCheck.StartupProbe, "spec.healthCheck.startupProbe", add)
-	case *cephv1.CephNFS:
-		checkProbeHandler(o.Spec.Server.LivenessProbe, "spec.server.livenessProbe", add)
-	}
-}
-
 // checkProbeHandler reports a probe that has its own handler, because the operator applies only its timings and
 // thresholds.
 func checkProbeHandler(p *cephv1.ProbeSpec, path string, add adder) {
