@@ -12,10 +12,7 @@ type Filesystems interface {
 
 // FilesystemsOf returns the Filesystems behind a Commander, or nil if it has none.
 func FilesystemsOf(c Commander) Filesystems {
-	if s, ok := c.(*Sharing); ok {
-		c = s.c
-	}
-	f, _ := c.(Filesystems)
+	f, _ := connectionOf(c).(Filesystems)
 	return f
 }
 

@@ -197,9 +197,14 @@ func (s *Sharing) complete(key sharedKey, entry *sharedEntry) {
 
 // ObjectsOf returns the RADOS object client behind c, or nil if c has none.
 func ObjectsOf(c Commander) Objects {
-	if s, ok := c.(*Sharing); ok {
-		c = s.c
-	}
-	objects, _ := c.(Objects)
+	objects, _ := connectionOf(c).(Objects)
 	return objects
+}
+
+// connectionOf returns the Commander that a Sharing wraps, and any other as it is.
+func connectionOf(c Commander) Commander {
+	if s, ok := c.(*Sharing); ok {
+		return s.c
+	}
+	return c
 }

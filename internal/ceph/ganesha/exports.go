@@ -122,21 +122,21 @@ func StoredExports(ctx context.Context, objects ceph.Objects) ([]Export, error) 
 			return nil, err
 		}
 
-		export := Export{Cluster: Cluster(object.Namespace), Pseudo: object.Name}
+		export := Export{Cluster: Cluster(object.Namespace), Path: valueOf(exportPath, block), Pseudo: cmp.Or(valueOf(exportPseudo, block), object.Name)}
 		export.ID, _ = strconv.Atoi(strings.TrimPrefix(object.Name, prefix))
-		if m := exportFS.FindSubmatch(block); m != nil {
-			export.FSAL.Filesystem = string(m[1])
-		}
-		if m := exportPath.FindSubmatch(block); m != nil {
-			export.Path = string(m[1])
-		}
-		if m := exportPseudo.FindSubmatch(block); m != nil {
-			export.Pseudo = string(m[1])
-		}
+		export.FSAL.Filesystem = valueOf(exportFS, block)
 		exports = append(exports, export)
 	}
 	slices.SortFunc(exports, func(a, b Export) int {
 		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Pseudo, b.Pseudo))
 	})
 	return exports, nil
+}
+
+// valueOf returns the value of an option in an export's block. It is empty if the option is not set.
+func valueOf(option *regexp.Regexp, block []byte) string {
+	if match := option.FindSubmatch(block); match != nil {
+		return string(match[1])
+	}
+	return ""
 }

@@ -84,14 +84,14 @@ func (r Reader) Details(ctx context.Context, image Image, pools map[int]string) 
 		details.objectPool = details.DataPool
 	}
 
-	details.prefix, _, _ = decodeString(header["object_prefix"])
+	details.prefix, _ = decodeString(header["object_prefix"])
 	return details, details.prefix != "", nil
 }
 
 // Content reads the first bytes of an image.
 func (r Reader) Content(ctx context.Context, image Details) (Content, error) {
 	data, err := r.objects.ReadStart(ctx, image.dataObject(0), signaturesEnd)
-	if err != nil && !ceph.NotFound(err) {
+	if ceph.IgnoreNotFound(err) != nil {
 		return UnknownContent, fmt.Errorf("reading the start of image %s: %w", image.image, err)
 	}
 	return contentOf(data), nil
@@ -102,7 +102,7 @@ func (r Reader) Content(ctx context.Context, image Details) (Content, error) {
 // never updates it.
 func (r Reader) Written(ctx context.Context, image Details, index uint64) (time.Time, error) {
 	modified, err := r.objects.Modified(ctx, image.dataObject(index))
-	if err != nil && !ceph.NotFound(err) {
+	if ceph.IgnoreNotFound(err) != nil {
 		return time.Time{}, fmt.Errorf("reading the objects of image %s: %w", image.image, err)
 	}
 	return modified, nil

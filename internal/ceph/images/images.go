@@ -7,8 +7,8 @@
 package images
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
@@ -50,9 +50,9 @@ func (r Reader) ID(ctx context.Context, at Location, image string) (string, erro
 	if err != nil {
 		return "", fmt.Errorf("finding image %s/%s: %w", at.Pool, image, err)
 	}
-	id, _, err := decodeString(raw)
-	if err != nil || id == "" {
-		return "", fmt.Errorf("finding image %s/%s: %w", at.Pool, image, errors.Join(errFormat, err))
+	id, err := decodeString(raw)
+	if id == "" {
+		return "", fmt.Errorf("finding image %s/%s: %w", at.Pool, image, cmp.Or(err, errFormat))
 	}
 	return id, nil
 }
@@ -96,7 +96,7 @@ func (r Reader) list(ctx context.Context, at Location, object string) (map[strin
 			continue // reverse index and directory state
 		}
 
-		name, _, err := decodeString(value)
+		name, err := decodeString(value)
 		if err != nil {
 			return nil, fmt.Errorf("reading key %s of %s of pool %s: %w", key, object, at.Pool, err)
 		}
@@ -123,13 +123,11 @@ func (r Reader) Mirrored(ctx context.Context, at Location) (map[string]bool, err
 var errFormat = errors.New("not in the format of RBD")
 
 // decodeString reads a string: its length in 4 bytes, little endian, and its bytes.
-func decodeString(raw []byte) (s string, rest []byte, err error) {
-	if len(raw) < 4 {
-		return "", nil, fmt.Errorf("%d bytes: %w", len(raw), errFormat)
+func decodeString(raw []byte) (string, error) {
+	dec := &decoder{rest: raw}
+	text := dec.text()
+	if dec.failed {
+		return "", fmt.Errorf("%d bytes: %w", len(raw), errFormat)
 	}
-	n := binary.LittleEndian.Uint32(raw)
-	if uint64(len(raw)-4) < uint64(n) {
-		return "", nil, fmt.Errorf("a string of %d bytes in %d: %w", n, len(raw), errFormat)
-	}
-	return string(raw[4 : 4+n]), raw[4+n:], nil
+	return text, nil
 }

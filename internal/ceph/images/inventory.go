@@ -41,7 +41,7 @@ func (i Image) String() string {
 // optionalOmap reads the omap of an object that librbd creates on first use. A missing object is no error.
 func (r Reader) optionalOmap(ctx context.Context, at Location, object string) (map[string][]byte, error) {
 	kv, err := r.objects.Omap(ctx, at.object(object))
-	if err != nil && !ceph.NotFound(err) {
+	if ceph.IgnoreNotFound(err) != nil {
 		return nil, fmt.Errorf("reading %s of %s: %w", object, at, err)
 	}
 	return kv, nil
@@ -67,7 +67,7 @@ func (r Reader) Namespaces(ctx context.Context, pool string) ([]string, error) {
 // List returns the images of a location, including those in the trash, sorted by name.
 func (r Reader) List(ctx context.Context, at Location) ([]Image, error) {
 	names, err := r.Names(ctx, at)
-	if err != nil && !ceph.NotFound(err) {
+	if ceph.IgnoreNotFound(err) != nil {
 		return nil, err
 	}
 	trash, err := r.optionalOmap(ctx, at, "rbd_trash")
@@ -87,7 +87,7 @@ func (r Reader) List(ctx context.Context, at Location) ([]Image, error) {
 		}
 		// cls::rbd::TrashImageSpec: the header, the source in one byte, the name.
 		const nameOffset = headerSize + 1
-		name, _, err := decodeString(value[min(nameOffset, len(value)):])
+		name, err := decodeString(value[min(nameOffset, len(value)):])
 		if err != nil {
 			return nil, fmt.Errorf("reading image %s in the trash of %s: %w", id, at, err)
 		}
@@ -122,35 +122,23 @@ func (r Reader) Links(ctx context.Context, image Image) (Links, error) {
 	}
 
 	if raw, ok := header["parent"]; ok {
-		links.ParentPool, links.ParentNamespace, links.ParentID, err = decodeParent(raw)
-		if err != nil {
-			return links, fmt.Errorf("reading the parent of %s: %w", image, err)
+		dec := &decoder{rest: raw}
+		links.ParentPool, links.ParentNamespace, links.ParentID = dec.parent()
+		if dec.failed {
+			return links, fmt.Errorf("reading the parent of %s: %w", image, errFormat)
 		}
 	}
 	return links, nil
 }
 
-// decodeParent reads cls_rbd_parent: the header, the pool, the namespace (since version 2) and the image ID.
-func decodeParent(raw []byte) (pool int, namespace, imageID string, err error) {
-	if len(raw) < headerSize+poolIDSize {
-		return -1, "", "", errFormat
-	}
-	version := raw[0]
-	oldestDecoder := raw[1]
-	if oldestDecoder > 2 {
-		return -1, "", "", errFormat
-	}
-
-	pool = int(binary.LittleEndian.Uint64(raw[headerSize:]))
-	rest := raw[headerSize+poolIDSize:]
+// parent reads cls_rbd_parent: the header, the pool, the namespace (since version 2) and the image ID.
+func (d *decoder) parent() (pool int, namespace, imageID string) {
+	version, _ := d.header()
+	pool = int(binary.LittleEndian.Uint64(d.take(poolIDSize)))
 	if version >= 2 {
-		namespace, rest, err = decodeString(rest)
-		if err != nil {
-			return pool, "", "", err
-		}
+		namespace = d.text()
 	}
-	imageID, _, err = decodeString(rest)
-	return pool, namespace, imageID, err
+	return pool, namespace, d.text()
 }
 
 // IsBookkeeping reports whether an object is one that librbd, the mgr or Ceph CSI leave in a pool

@@ -58,9 +58,7 @@ func Split(list string) []string {
 			cut(i)
 		}
 	}
-	if from < len(list) {
-		cut(len(list))
-	}
+	cut(len(list))
 	return entries
 }
 

@@ -86,14 +86,9 @@ func (m Map) withOSDs(osds []OSD) Map {
 	return m
 }
 
-// Tree reads the CRUSH tree with the state of each OSD. States limit it to OSDs
-// in one of them and the buckets above: up, down, in, out, destroyed. The result is shared, and must not be modified.
-func (c Client) Tree(ctx context.Context, states ...string) (Tree, error) {
-	cmd := ceph.Query("osd tree")
-	if len(states) > 0 {
-		cmd.Args = ceph.Args{"states": states}
-	}
-	return ceph.ReadOSDMap[Tree](ctx, c.c, cmd)
+// Tree reads the CRUSH tree with the state of each OSD. The result is shared, and must not be modified.
+func (c Client) Tree(ctx context.Context) (Tree, error) {
+	return ceph.ReadOSDMap[Tree](ctx, c.c, ceph.Query("osd tree"))
 }
 
 // Metadata reads what every OSD reported about itself at its last boot.

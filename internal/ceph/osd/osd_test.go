@@ -67,7 +67,7 @@ func TestDumpOfADestroyedAndOfANewOSD(t *testing.T) {
 
 func TestTree(t *testing.T) {
 	c, commander := client(t, "osd tree", "repl-5-osd-tree-destroyed.json")
-	tree, err := c.Tree(t.Context(), "destroyed")
+	tree, err := c.Tree(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestTree(t *testing.T) {
 	if !ok || node.Status != "destroyed" || node.DeviceClass != "ssd" || node.CrushWeight != 0.003997802734375 {
 		t.Errorf("osd.1 = %+v, want a destroyed ssd that keeps its CRUSH weight", node)
 	}
-	if d := cmp.Diff([]string{`mon {"format":"json","prefix":"osd tree","states":["destroyed"]}`}, commander.Sent()); d != "" {
+	if d := cmp.Diff([]string{`mon {"format":"json","prefix":"osd tree"}`}, commander.Sent()); d != "" {
 		t.Error(d)
 	}
 

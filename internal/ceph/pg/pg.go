@@ -139,20 +139,30 @@ func (s Stat) LacksData() bool {
 // errNotReady: the mgr has just started and has not heard of all PGs.
 var errNotReady = errors.New("the mgr has no PG statistics yet")
 
-// Stat reads the PG summary. If the mgr is not ready it returns a *ceph.DecodeError, never EAGAIN.
-func (c Client) Stat(ctx context.Context) (Stat, error) {
-	cmd := ceph.Query("pg stat")
-	reply, err := ceph.MgrJSON[struct {
-		Ready   bool `json:"pg_ready"`
-		Summary Stat `json:"pg_summary"`
-	}](ctx, c.c, cmd)
+// report is the mgr's reply about PGs. Each command fills in one of the fields after Ready.
+type report struct {
+	Ready   bool `json:"pg_ready"`
+	Summary Stat `json:"pg_summary"`
+	PGs     []PG `json:"pg_stats"`
+	Stuck   []PG `json:"stuck_pg_stats"`
+}
+
+// readReport fails unless the mgr has heard of all PGs.
+func (c Client) readReport(ctx context.Context, cmd ceph.Command) (report, error) {
+	reply, err := ceph.MgrJSON[report](ctx, c.c, cmd)
 	if err != nil {
-		return Stat{}, err
+		return report{}, err
 	}
 	if !reply.Ready {
-		return Stat{}, &ceph.DecodeError{Prefix: cmd.Prefix, Err: errNotReady}
+		return report{}, &ceph.DecodeError{Prefix: cmd.Prefix, Err: errNotReady}
 	}
-	return reply.Summary, nil
+	return reply, nil
+}
+
+// Stat reads the PG summary. If the mgr is not ready it returns a *ceph.DecodeError, never EAGAIN.
+func (c Client) Stat(ctx context.Context) (Stat, error) {
+	reply, err := c.readReport(ctx, ceph.Query("pg stat"))
+	return reply.Summary, err
 }
 
 // WhyStale returns why the statistics prove nothing about where data is, or "". A PG is stale if all of its OSDs are down.
@@ -223,18 +233,8 @@ func (c Client) Remapped(ctx context.Context) ([]PG, error) {
 }
 
 func (c Client) list(ctx context.Context, cmd ceph.Command) ([]PG, error) {
-	reply, err := ceph.MgrJSON[struct {
-		Ready bool `json:"pg_ready"`
-		PGs   []PG `json:"pg_stats"`
-		Stuck []PG `json:"stuck_pg_stats"`
-	}](ctx, c.c, cmd)
-	if err != nil {
-		return nil, err
-	}
-	if !reply.Ready {
-		return nil, &ceph.DecodeError{Prefix: cmd.Prefix, Err: errNotReady}
-	}
-	return append(reply.PGs, reply.Stuck...), nil
+	reply, err := c.readReport(ctx, cmd)
+	return append(reply.PGs, reply.Stuck...), err
 }
 
 // OnOSD reads the PGs that have the OSD in their up or acting set. EAGAIN: it

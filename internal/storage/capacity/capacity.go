@@ -193,12 +193,8 @@ func (c Model) spreads(pool cephosd.Pool) []spread {
 			perDomain *= max(inner.Num, 1)
 		}
 		outer := step.chooses[0]
-		domains := outer.Num
-		if domains <= 0 {
-			domains += pool.Size // to CRUSH, 0 means the pool's size, and -n means n fewer
-		}
 		domainsNeeded := (unplaced + perDomain - 1) / perDomain // rounded up
-		domains = min(domains, domainsNeeded)
+		domains := min(countOf(outer, pool.Size), domainsNeeded)
 		unplaced -= domains * perDomain
 
 		if outer.Num == 0 { // this step places all the copies that the earlier ones could not
@@ -215,6 +211,14 @@ func (c Model) spreads(pool cephosd.Pool) []spread {
 		}
 	}
 	return all
+}
+
+// countOf returns how many buckets a choose step selects for a pool of the given size.
+func countOf(step crush.Step, size int) int {
+	if step.Num <= 0 {
+		return size + step.Num // to CRUSH, 0 means the pool's size, and -n means n fewer
+	}
+	return step.Num
 }
 
 // take is a take step of a CRUSH rule with the choose steps that follow it.

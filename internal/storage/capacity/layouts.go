@@ -72,19 +72,12 @@ func (c Model) readableCopies(pool cephosd.Pool) int {
 }
 
 func (c Model) choices(takes []take, size int) (choices []Choice) {
-	count := func(step crush.Step) int {
-		if step.Num <= 0 {
-			return size + step.Num // to CRUSH, 0 means the pool's size, and -n means n fewer
-		}
-		return step.Num
-	}
-
 	for _, step := range slices.DeleteFunc(slices.Clone(takes), func(t take) bool { return len(t.chooses) == 0 }) {
 		first := step.chooses[0]
 		last := step.chooses[len(step.chooses)-1]
-		choice := Choice{Domain: first.Type, Domains: count(first), PerDomain: 1, Slots: map[int]Slot{}}
+		choice := Choice{Domain: first.Type, Domains: countOf(first, size), PerDomain: 1, Slots: map[int]Slot{}}
 		for _, inner := range step.chooses[1:] {
-			choice.PerDomain *= count(inner)
+			choice.PerDomain *= countOf(inner, size)
 		}
 
 		for _, osd := range c.Map.OSDs {

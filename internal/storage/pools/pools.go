@@ -208,19 +208,12 @@ func (s State) Stored(id int) (objects, bytes int64) {
 	return 0, 0
 }
 
-// Option returns a setting of the mons from the configuration database, or "".
-func (s State) Option(name string) (value string) {
-	for _, option := range s.Config {
-		if option.Name != name {
-			continue
-		}
-
-		// The section mon overrides global, in whichever order they are listed.
-		globalFallback := option.Who() == "global" && value == ""
-		if option.Who() == "mon" || globalFallback {
-			value = option.Value
-		}
+// Option returns a setting of the mons from the configuration database, or "". The section mon overrides global.
+func (s State) Option(name string) string {
+	if value, found := config.Find(s.Config, "mon", name); found {
+		return value
 	}
+	value, _ := config.Find(s.Config, "global", name)
 	return value
 }
 

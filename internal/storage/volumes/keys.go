@@ -116,13 +116,11 @@ func pluginAt(ctx context.Context, live client.Reader, namespace, addr string) s
 // AttachedWith names the attached volumes whose Secret has a copy of key. It misses those whose Secret
 // the operator may not read.
 func AttachedWith(ctx context.Context, live client.Reader, key ceph.Secret) (names []string, err error) {
-	// Find serves only to visit the volumes, and to collect the Secrets that they are mounted with.
 	refs := sets.New[corev1.SecretReference]()
-	_, err = Find(ctx, live, func(pv *corev1.PersistentVolume) bool {
+	err = Each(ctx, live, func(pv *corev1.PersistentVolume) {
 		if _, ok := Of(pv); ok && pv.Spec.CSI.NodeStageSecretRef != nil {
 			refs.Insert(*pv.Spec.CSI.NodeStageSecretRef)
 		}
-		return false
 	})
 	if err != nil {
 		return nil, err
