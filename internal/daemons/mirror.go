@@ -13,13 +13,13 @@ import (
 
 // Mirror builds the Deployment of a mirror daemon, which runs program as a client of Ceph and keeps no
 // data. daemon needs Type, ID, Name, KeyringVersion and PartOf.
-func Mirror(cluster access.Cluster, daemon podspec.Daemon, user cephx.User, settings podspec.User, program string, flags ...string) *appsv1.Deployment {
+func Mirror(cluster access.Cluster, daemon podspec.Daemon, user cephx.User, settings podspec.User, program string) *appsv1.Deployment {
 	inputs := cluster.Pods
 	daemon.Keyring = user.Secret
 	daemon.Stateless = true
 	daemon.LogName = "ceph-" + user.Entity + ".log"
 
-	commandLine := slices.Concat([]string{program}, podspec.Flags(inputs, daemon), []string{"--foreground", "--name=" + user.Entity}, flags)
+	commandLine := slices.Concat([]string{program}, podspec.Flags(inputs, daemon), []string{"--foreground", "--name=" + user.Entity})
 	command, args := podspec.ChownCommand(daemon, commandLine...)
 	pod := corev1.PodSpec{
 		InitContainers: []corev1.Container{podspec.CopyBin(inputs)},

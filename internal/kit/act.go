@@ -166,9 +166,11 @@ func changedSinceRead(obj Object) error {
 	return apierrors.NewConflict(schema.GroupResource{Resource: strings.ToLower(KindOf(obj))}, obj.GetName(), errors.New("it has changed since it was read"))
 }
 
-// precheck is a check run immediately before an effect, and only if the effect is needed. nil
-// allows everything.
+// precheck is a check run immediately before an effect, and only if the effect is needed.
 type precheck func(ctx context.Context) error
+
+// unchecked is the precheck that allows every effect.
+func unchecked(context.Context) error { return nil }
 
 // do executes one action.
 func (p *run) do(ctx context.Context, action Action, beforeEffect precheck) error {
@@ -242,10 +244,8 @@ func (p *run) each(ctx context.Context, actions Each, beforeEffect precheck) err
 func (p *run) withCheck(c Confirmed, outer precheck) precheck {
 	check := p.checkOf(c)
 	return func(ctx context.Context) error {
-		if outer != nil {
-			if err := outer(ctx); err != nil {
-				return err
-			}
+		if err := outer(ctx); err != nil {
+			return err
 		}
 
 		wait, err := check(ctx)
@@ -270,7 +270,7 @@ func (p *run) askController(ctx context.Context, check Check) (*Wait, error) {
 // runPrecheck runs the check, except in a dry run: earlier effects have not happened there, so its result would be
 // meaningless.
 func (p *run) runPrecheck(ctx context.Context, beforeEffect precheck) error {
-	if beforeEffect == nil || p.isDryRun() {
+	if p.isDryRun() {
 		return nil
 	}
 	return beforeEffect(ctx)

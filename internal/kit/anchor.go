@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -62,6 +61,9 @@ func mainOwnerIndex(refs []metav1.OwnerReference) int {
 }
 
 // anchoredOwnerRefs returns the references to write in place of refs. It creates the anchor if necessary.
+//
+// Set them after names.AppliedHashAnnotation is computed, so that other code can compute that hash from the planned object,
+// which has no anchor.
 func (p *run) anchoredOwnerRefs(ctx context.Context, namespace string, refs []metav1.OwnerReference) ([]metav1.OwnerReference, error) {
 	if len(refs) == 0 {
 		return nil, nil
@@ -88,14 +90,6 @@ func (p *run) anchoredOwnerRefs(ctx context.Context, namespace string, refs []me
 
 func hasOwnerUID(refs []metav1.OwnerReference, uid types.UID) bool {
 	return slices.ContainsFunc(refs, func(r metav1.OwnerReference) bool { return r.UID == uid })
-}
-
-// setOwners replaces the owner references of an object that is about to be written. It does not update
-// names.AppliedHashAnnotation, so that other code can compute that hash from the planned object, which has no anchor.
-func setOwners(u *unstructured.Unstructured, owners []metav1.OwnerReference) {
-	if len(owners) > 0 {
-		u.SetOwnerReferences(owners)
-	}
 }
 
 // resolveOwner reads the owner that ref names, and reads or creates its anchor. It does so once per reconcile.
@@ -271,7 +265,7 @@ func (p *run) releaseAnchor(ctx context.Context, heir *metav1.OwnerReference) er
 	}
 
 	if heir == nil {
-		return p.delete(ctx, Delete{Object: anchor}, nil)
+		return p.delete(ctx, Delete{Object: anchor}, unchecked)
 	}
 	owners, err := p.anchoredOwnerRefs(ctx, anchor.GetNamespace(), []metav1.OwnerReference{*heir})
 	if err != nil {

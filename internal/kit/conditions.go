@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -130,9 +131,7 @@ func (p *run) setConditions(status map[string]any, conditions []Condition) (tran
 		}
 
 		condition.Message = Clip(condition.Message, maxMessage)
-		if condition.Reason == "" {
-			condition.Reason = string("Is" + condition.Status)
-		}
+		condition.Reason = cmp.Or(condition.Reason, string("Is"+condition.Status))
 		next := map[string]any{"type": condition.Type, "status": string(condition.Status), "reason": condition.Reason, "message": condition.Message,
 			"lastTransitionTime": now, "lastHeartbeatTime": now, "observedGeneration": p.obj.GetGeneration()}
 

@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -73,10 +74,7 @@ func (d Definition) Watches(scheme *runtime.Scheme) ([]Watch, error) {
 			return slices.Concat(toOwner(ctx, cache, obj), toAnchor(ctx, cache, obj), unowned(ctx, cache, obj))
 		}
 
-		if opt.When == nil {
-			opt.When = kube.SpecChanged()
-		}
-		all = append(all, Watch{Object: primary, Map: kube.ToSelf(), When: opt.When})
+		all = append(all, Watch{Object: primary, Map: kube.ToSelf(), When: cmp.Or(opt.When, kube.SpecChanged())})
 		for _, owned := range opt.Owns {
 			all = append(all, Watch{Object: owned, Map: toPrimary, When: opt.OwnsWhen()})
 		}
@@ -89,9 +87,7 @@ func (d Definition) Watches(scheme *runtime.Scheme) ([]Watch, error) {
 	}
 
 	for _, watch := range opt.Watches {
-		if watch.When == nil {
-			watch.When = predicate.Funcs{}
-		}
+		watch.When = cmp.Or[predicate.Predicate](watch.When, predicate.Funcs{})
 		all = append(all, watch)
 	}
 	return all, nil

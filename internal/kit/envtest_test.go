@@ -493,7 +493,7 @@ func takeOverFields(t *testing.T, edit client.Patch) {
 		}
 	}
 
-	// A selector cannot be changed, which gives an ImmutableError.
+	// A selector cannot be changed, and the error says so.
 	ctl.plan = func(*Keep, keepState) kit.Plan {
 		dep := keepDeployment(k)
 		dep.Spec.Selector.MatchLabels["more"] = "x"
@@ -502,8 +502,8 @@ func takeOverFields(t *testing.T, edit client.Patch) {
 	}
 
 	err := reconcileOnce()
-	if im, ok := errors.AsType[*kit.ImmutableError](err); !ok || im.Field != "spec.selector" {
-		t.Errorf("want an ImmutableError for spec.selector, got %v", err)
+	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "spec.selector") || !strings.Contains(err.Error(), "immutable") {
+		t.Errorf("want an error that says that spec.selector is immutable, got %v", err)
 	}
 
 	removeKeepFinalizers(t, c, ns)

@@ -61,23 +61,6 @@ type PanicError struct {
 // Error implements error. The stack is logged, not shown to the user.
 func (e *PanicError) Error() string { return fmt.Sprint("panic: ", e.Value) }
 
-// ImmutableError reports that an apply failed on an immutable field, such as a Deployment's
-// selector, a Job's template or a StorageClass's parameters. The controller decides whether to
-// recreate the object.
-type ImmutableError struct {
-	Object string // as given by Name
-	Field  string
-	Err    error
-}
-
-// Error implements error.
-func (e *ImmutableError) Error() string {
-	return fmt.Sprintf("applying %s: %s is immutable: %v", e.Object, e.Field, e.Err)
-}
-
-// Unwrap returns the API server's error.
-func (e *ImmutableError) Unwrap() error { return e.Err }
-
 // WaitsFor reports whether err is a WaitError with this reason.
 func WaitsFor(err error, reason string) bool {
 	waiting, ok := errors.AsType[*WaitError](err)

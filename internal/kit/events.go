@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"cmp"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
@@ -36,7 +37,7 @@ func (s *sentEvents) recordIfNew(key, text string) bool {
 // sendEvents emits an event for the outcome if that is news, and the plan's events if the reconcile changed something.
 // transitioned is true if a condition or the component has changed its state or reason.
 func (p *run) sendEvents(result runResult, transitioned bool) {
-	if p.env.Recorder == nil || p.isDryRun() {
+	if p.isDryRun() {
 		return
 	}
 
@@ -78,10 +79,7 @@ func (p *run) sendEvent(event Event) {
 		return
 	}
 
-	regarding := p.obj
-	if event.Object != nil {
-		regarding = event.Object
-	}
+	regarding := cmp.Or(event.Object, p.obj)
 	eventType := corev1.EventTypeNormal
 	if event.Warning {
 		eventType = corev1.EventTypeWarning
@@ -92,7 +90,7 @@ func (p *run) sendEvent(event Event) {
 
 // sendSkippedEvent emits one event for an object with the skip label, without modifying it.
 func (p *run) sendSkippedEvent() {
-	if p.env.Recorder != nil && p.sentEvents.recordIfNew(p.key.String(), ReasonSkipped) {
+	if p.sentEvents.recordIfNew(p.key.String(), ReasonSkipped) {
 		p.sendEvent(Event{Reason: ReasonSkipped, Message: "reconciliation is paused; to resume, remove the label " + names.DoNotReconcileLabel})
 	}
 }

@@ -44,20 +44,13 @@ func (p *run) removeFinalizer(ctx context.Context, heir *metav1.OwnerReference) 
 		err := p.setFinalizers(ctx, slices.DeleteFunc(slices.Clone(p.obj.GetFinalizers()), func(f string) bool {
 			return f == p.opt.Finalizer
 		}))
-		if apierrors.IsNotFound(err) {
-			return nil
-		}
-		return err
+		return client.IgnoreNotFound(err)
 	})
 }
 
 // setFinalizers replaces the finalizer list, with the resourceVersion as a precondition. p.obj is
 // refreshed from the response.
 func (p *run) setFinalizers(ctx context.Context, finalizers []string) error {
-	if finalizers == nil {
-		finalizers = []string{}
-	}
-
 	// A merge patch replaces the whole list. Without the precondition, it could drop a finalizer that was just added by
 	// someone else.
 	body, err := json.Marshal(map[string]any{"metadata": map[string]any{

@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -65,7 +66,7 @@ func (p *run) createNow(ctx context.Context, want Object, desired *unstructured.
 	if err != nil {
 		return err
 	}
-	setOwners(desired, owners)
+	desired.SetOwnerReferences(owners)
 
 	if err := p.confirmNoMissedDeletion(ctx, desired); err != nil {
 		return err
@@ -108,7 +109,7 @@ func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 	if err != nil {
 		return err
 	}
-	setOwners(desired, owners)
+	desired.SetOwnerReferences(owners)
 	name := Name(desired)
 
 	// difference names a field in which the live object differs. It is empty if there is none, or no live object.
@@ -164,15 +165,10 @@ func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 		return err
 	}
 
-	kind := desired.GetKind()
-	err = p.effect(ctx, "apply", "applying "+name, func(ctx context.Context) error {
+	return p.effect(ctx, "apply", "applying "+name, func(ctx context.Context) error {
 		p.replacing(live)
 		return kube.Apply(ctx, p.env.Client, desired)
 	})
-	if field, ok := kube.ImmutableField(err, kind); ok && live != nil {
-		return &ImmutableError{Object: name, Field: field, Err: err}
-	}
-	return err
 }
 
 // hasResourceVersion reports whether live has that resourceVersion. A nil object has kube.Absent.
@@ -205,12 +201,8 @@ func (p *run) beforeWrite(ctx context.Context, want *unstructured.Unstructured, 
 // heldByOwnFinalizers reports whether want has finalizers, and live still has all of them. Such an object is still in use
 // while it is terminating, and must be kept up to date.
 func heldByOwnFinalizers(want, live Object) bool {
-	for _, finalizer := range want.GetFinalizers() {
-		if !slices.Contains(live.GetFinalizers(), finalizer) {
-			return false
-		}
-	}
-	return len(want.GetFinalizers()) > 0
+	own := want.GetFinalizers()
+	return len(own) > 0 && sets.New(live.GetFinalizers()...).HasAll(own...)
 }
 
 // adopt takes field ownership from a previous operator.
@@ -335,7 +327,7 @@ func (p *run) satisfiedInCache(ctx context.Context, want Object, owners []metav1
 		if err != nil {
 			return false, err
 		}
-		setOwners(desired, owners)
+		desired.SetOwnerReferences(owners)
 		difference, err := kube.Changes(scheme, cached, desired)
 		return difference == "" || kube.Skipped(cached), err
 	})

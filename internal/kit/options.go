@@ -112,8 +112,6 @@ type Options struct {
 	IndexByName bool
 	// Timeout limits a reconcile, excluding the report step; 2 minutes if zero.
 	Timeout time.Duration
-	// Resync is the requeue delay for a Wait without For; 30 s if zero.
-	Resync time.Duration
 	// Report names the conditions that show the outcome of each reconcile.
 	Report Report
 	// Phases is set for kinds with status.phase.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
@@ -73,6 +72,9 @@ type Plan struct {
 	// health. Zero relies on watches alone.
 	Next time.Duration
 }
+
+// Pending reports whether the plan has actions in Do or a wait, so that what depends on it is left to a later reconcile.
+func (p Plan) Pending() bool { return len(p.Do) > 0 || p.Wait != nil }
 
 // String formats the plan for dry runs and test output, one item per line.
 func (p Plan) String() string {
@@ -234,7 +236,7 @@ type Wait struct {
 	// if unset. kit sets its type and its time.
 	cephv1.Problem
 
-	// For is the requeue delay. Zero relies on watches, with Options.Resync as the fallback.
+	// For is the requeue delay. Zero relies on watches, with a poll every 30 s as the fallback.
 	For time.Duration
 	// Refused is true if the spec is not applied as it stands, which gives the phase Phases.Failed. The
 	// reason InvalidSpec implies it.
@@ -274,7 +276,7 @@ func Name(obj Object) string {
 
 // KindOf returns the kind of an object, from its type meta or its Go type.
 func KindOf(obj Object) string {
-	if gvk := obj.GetObjectKind().GroupVersionKind(); gvk != (schema.GroupVersionKind{}) && gvk.Kind != "" {
+	if gvk := obj.GetObjectKind().GroupVersionKind(); gvk.Kind != "" {
 		return gvk.Kind
 	}
 	t := fmt.Sprintf("%T", obj)

@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,9 @@ const (
 	// notConvergingAfter is the number of such reconciles before NotConverging is reported.
 	notConvergingAfter = 9
 )
+
+// defaultWait is the requeue delay for a Wait without For.
+const defaultWait = 30 * time.Second
 
 // cacheDelay is how long a write usually takes at most to reach the cache.
 const cacheDelay = 100 * time.Millisecond
@@ -64,31 +68,14 @@ func NewReconciler[T Object, S any](ctl Controller[T, S], env Env, opt Options) 
 }
 
 func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
-	if env.Clock == nil {
-		env.Clock = clock.RealClock{}
-	}
-	if env.Live == nil {
-		env.Live = env.Client
-	}
-	if env.Memos == nil {
-		env.Memos = &Memos{}
-	}
+	env.Clock = cmp.Or[clock.PassiveClock](env.Clock, clock.RealClock{})
+	env.Live = cmp.Or[client.Reader](env.Live, env.Client)
+	env.Memos = cmp.Or(env.Memos, &Memos{})
 
-	if opt.Timeout == 0 {
-		opt.Timeout = 2 * time.Minute
-	}
-	if opt.Resync == 0 {
-		opt.Resync = 30 * time.Second
-	}
-	if opt.PerNamespace == 0 {
-		opt.PerNamespace = 4
-	}
-	if opt.Concurrency == 0 {
-		opt.Concurrency = 4 * opt.PerNamespace
-	}
-	if (opt.Report == Report{}) {
-		opt.Report = DefaultReport()
-	}
+	opt.Timeout = cmp.Or(opt.Timeout, 2*time.Minute)
+	opt.PerNamespace = cmp.Or(opt.PerNamespace, 4)
+	opt.Concurrency = cmp.Or(opt.Concurrency, 4*opt.PerNamespace)
+	opt.Report = cmp.Or(opt.Report, DefaultReport())
 	if opt.Report.None {
 		opt.Report.Shared = true
 	}
@@ -187,7 +174,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	if kube.Unreadable(p.obj) && r.opt.Report.Shared {
 		// Some of the object's fields do not decode, and the controller that owns its phase reports that. This
 		// controller polls, because its event filter may drop the edit that corrects the object.
-		return reconcile.Result{RequeueAfter: r.opt.Resync}, nil
+		return reconcile.Result{RequeueAfter: defaultWait}, nil
 	}
 
 	// Several controllers may write one object's status. They take turns, so that their writes do not conflict.
@@ -440,9 +427,7 @@ func (p *run) observe(ctx context.Context) (planner, error) {
 // classify derives the result from the plan and the error of Observe or an effect.
 func (p *run) classify(plan Plan, err error) runResult {
 	// A failed effect takes precedence over the plan's own error, which the next reconcile will find again.
-	if err == nil {
-		err = plan.Err
-	}
+	err = cmp.Or(err, plan.Err)
 
 	result := runResult{outcome: done, plan: plan, err: err}
 	wait, isWait := errors.AsType[*WaitError](err)
@@ -570,7 +555,7 @@ func (p *run) requeue(result runResult, pause time.Duration, reportErr error) (r
 	case waiting:
 		after := result.wait.For
 		if after <= 0 {
-			after = p.opt.Resync
+			after = defaultWait
 		}
 		p.env.Metrics.wait(p.opt.Name, result.wait.Reason, after)
 		if pause > 0 {
@@ -652,8 +637,6 @@ func (r *Reconciler) Explain(ctx context.Context, key types.NamespacedName) ([]E
 	if result.outcome == waiting && result.plan.Wait == nil {
 		result.plan.Wait = &result.wait
 	}
-	if result.err != nil && result.plan.Err == nil {
-		result.plan.Err = result.err
-	}
+	result.plan.Err = cmp.Or(result.plan.Err, result.err)
 	return effects, result.plan, nil
 }

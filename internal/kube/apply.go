@@ -6,9 +6,9 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"maps"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -21,7 +21,7 @@ import (
 // the zero values of typed objects, and adds names.OwnedLabel and names.AppliedHashAnnotation. obj may be typed
 // or unstructured, and is not modified.
 func ToApply(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
-	applied, err := toDesired(scheme, obj)
+	applied, err := ToCreate(scheme, obj)
 	if err != nil {
 		return nil, err
 	}
@@ -31,23 +31,13 @@ func ToApply(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructu
 		return nil, fmt.Errorf("hashing %s %s: %w", applied.GetKind(), applied.GetName(), err)
 	}
 
-	annotations := maps.Clone(applied.GetAnnotations())
-	if annotations == nil {
-		annotations = map[string]string{}
-	}
-	annotations[names.AppliedHashAnnotation] = hash
-	applied.SetAnnotations(annotations)
+	applied.SetAnnotations(labels.Merge(applied.GetAnnotations(), labels.Set{names.AppliedHashAnnotation: hash}))
 	return applied, nil
 }
 
 // ToCreate returns obj as it is to be created once: like ToApply, but without the
 // hash, since a created object is not applied again.
 func ToCreate(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
-	return toDesired(scheme, obj)
-}
-
-// toDesired converts obj to a cleaned unstructured object with names.OwnedLabel.
-func toDesired(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
 	gvk, err := apiutil.GVKForObject(obj, scheme)
 	if err != nil {
 		return nil, fmt.Errorf("finding the kind of %T %s: %w", obj, obj.GetName(), err)
@@ -64,37 +54,27 @@ func toDesired(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstruc
 		encodeStringData(desired.Object)
 	}
 
-	labels := maps.Clone(desired.GetLabels())
-	if labels == nil {
-		labels = map[string]string{}
-	}
-	labels[names.OwnedLabel] = "true"
-	desired.SetLabels(labels)
+	desired.SetLabels(labels.Merge(desired.GetLabels(), labels.Set{names.OwnedLabel: "true"}))
 	return desired, nil
 }
 
-// toMap returns a value as it is in JSON: quantities, durations and times in their
+// toMap returns a copy of an object as it is in JSON: quantities, durations and times in their
 // canonical form, integers as int64.
-func toMap(v any) (map[string]any, error) {
-	_, isObject := v.(runtime.Object)
-	_, isUnstructured := v.(runtime.Unstructured)
-	if isObject && !isUnstructured {
-		// Skip JSON encoding, which would dominate the cost of a comparison.
-		return runtime.DefaultUnstructuredConverter.ToUnstructured(v)
+func toMap(obj runtime.Object) (map[string]any, error) {
+	if _, isUnstructured := obj.(runtime.Unstructured); isUnstructured {
+		return throughJSON(obj)
 	}
-	return throughJSON(v)
+	// Skip JSON encoding, which would dominate the cost of a comparison.
+	return runtime.DefaultUnstructuredConverter.ToUnstructured(obj)
 }
 
-func throughJSON(v any) (map[string]any, error) {
-	data, err := json.Marshal(v)
+func throughJSON(obj runtime.Object) (fields map[string]any, _ error) {
+	data, err := json.Marshal(obj)
 	if err != nil {
 		return nil, err
 	}
-	m := map[string]any{}
-	if err := utiljson.Unmarshal(data, &m); err != nil {
-		return nil, err
-	}
-	return m, nil
+	err = utiljson.Unmarshal(data, &fields)
+	return fields, err
 }
 
 // clean removes what must not be part of an apply configuration.

@@ -24,7 +24,7 @@ type CacheConfig struct {
 	// OwnedOnly lists common kinds (Secrets, ConfigMaps, Deployments, Pods) for which only objects
 	// with names.OwnedLabel are cached.
 	OwnedOnly []client.Object
-	// Selected lists kinds with custom selectors. It takes precedence over OwnedOnly.
+	// Selected lists other kinds, with custom selectors.
 	Selected []Selected
 	// Strip, if set, removes unused fields from each object before it is cached. It may be called
 	// again for the same object, and must then leave its slices and maps alone.
@@ -48,15 +48,11 @@ func CacheOptions(config CacheConfig) cache.Options {
 		}
 	}
 
-	hasSelector := map[string]bool{}
 	for _, s := range config.Selected {
-		hasSelector[typeOf(s.Object)] = true
 		opts.ByObject[s.Object] = cache.ByObject{Label: s.Label, Field: s.Field}
 	}
 	for _, obj := range config.OwnedOnly {
-		if !hasSelector[typeOf(obj)] {
-			opts.ByObject[obj] = cache.ByObject{Label: OwnedSelector()}
-		}
+		opts.ByObject[obj] = cache.ByObject{Label: OwnedSelector()}
 	}
 	return opts
 }

@@ -11,25 +11,23 @@ import (
 )
 
 // difference compares two JSON values. It returns the path of the first field, in alphabetical order, that want sets and
-// that live lacks or has another value for. It returns "" if there is none. path is where the two values are in the object.
+// that live lacks or has another value for. It returns "" if there is none. path is where the two values are in the object,
+// or "" if they are two whole objects.
 func difference(path string, live, want any) string {
+	// The API server omits what is empty.
+	if live == nil && isEmpty(want) {
+		return ""
+	}
+
 	switch want := want.(type) {
 	case map[string]any:
 		have, ok := live.(map[string]any)
 		if !ok {
-			// The server omits an empty object.
-			if live == nil && len(want) == 0 {
-				return ""
-			}
-			return pathOrRoot(path)
+			return path
 		}
 
 		for _, key := range slices.Sorted(maps.Keys(want)) {
-			val, ok := have[key]
-			if !ok && !isEmpty(want[key]) {
-				return join(path, key)
-			}
-			if found := difference(join(path, key), val, want[key]); found != "" {
+			if found := difference(join(path, key), have[key], want[key]); found != "" {
 				return found
 			}
 		}
@@ -37,17 +35,14 @@ func difference(path string, live, want any) string {
 	case []any:
 		have, ok := live.([]any)
 		if !ok {
-			if live == nil && len(want) == 0 {
-				return ""
-			}
-			return pathOrRoot(path)
+			return path
 		}
 		return listDifference(path, have, want)
 	default:
 		if equalScalar(path, live, want) {
 			return ""
 		}
-		return pathOrRoot(path)
+		return path
 	}
 }
 
@@ -60,7 +55,7 @@ func listDifference(path string, live, want []any) string {
 	keys := MergeKeys(path)
 	if keys == nil || !canMergeByKey(want, keys) {
 		if len(live) != len(want) {
-			return pathOrRoot(path)
+			return path
 		}
 		for i := range want {
 			if found := difference(path+"["+strconv.Itoa(i)+"]", live[i], want[i]); found != "" {
@@ -155,9 +150,6 @@ func equalScalar(path string, live, want any) bool {
 	if live == want {
 		return true
 	}
-	if live == nil {
-		return isEmpty(want)
-	}
 
 	if a, ok := number(live); ok {
 		b, ok := number(want)
@@ -224,11 +216,4 @@ func join(path, key string) string {
 		return key
 	}
 	return path + "." + key
-}
-
-func pathOrRoot(path string) string {
-	if path == "" {
-		return "(root)"
-	}
-	return path
 }

@@ -12,10 +12,7 @@ func Conditions(obj client.Object) []metav1.Condition {
 	var view struct {
 		Status struct{ Conditions []metav1.Condition }
 	}
-	data, err := json.Marshal(obj)
-	if err != nil {
-		return nil
-	}
+	data, _ := json.Marshal(obj) // an API object always has an encoding
 	if err := json.Unmarshal(data, &view); err != nil {
 		return nil
 	}

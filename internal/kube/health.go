@@ -28,21 +28,35 @@ func NodeReady(node *corev1.Node) bool {
 	return status == corev1.ConditionTrue
 }
 
-// NodeUnreachable reports whether a node's kubelet has stopped reporting. Its pods may still run.
+// NodeUnreachable reports whether a node's kubelet has stopped reporting. Its pods may still run. A nil node is not unreachable.
 func NodeUnreachable(node *corev1.Node) bool {
 	status, _ := NodeReadiness(node)
 	return status == corev1.ConditionUnknown
 }
 
-// Unschedulable returns the scheduler's reason for not scheduling a pod, or "" if the pod is
-// scheduled or not yet considered.
-func Unschedulable(p *corev1.Pod) string {
-	for _, c := range p.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonUnschedulable {
-			return c.Message
+// PodCondition returns a pod's condition of a type. Its status is "" if the pod has none.
+func PodCondition(pod *corev1.Pod, conditionType corev1.PodConditionType) corev1.PodCondition {
+	for _, condition := range pod.Status.Conditions {
+		if condition.Type == conditionType {
+			return condition
 		}
 	}
-	return ""
+	return corev1.PodCondition{}
+}
+
+// IsUnschedulable reports whether the scheduler has found no node for a pod.
+func IsUnschedulable(pod *corev1.Pod) bool {
+	scheduled := PodCondition(pod, corev1.PodScheduled)
+	return scheduled.Status == corev1.ConditionFalse && scheduled.Reason == corev1.PodReasonUnschedulable
+}
+
+// Unschedulable returns the scheduler's reason for not scheduling a pod, or "" if the pod is
+// scheduled or not yet considered.
+func Unschedulable(pod *corev1.Pod) string {
+	if !IsUnschedulable(pod) {
+		return ""
+	}
+	return PodCondition(pod, corev1.PodScheduled).Message
 }
 
 // RolledOut reports whether all pods of a Deployment are ready and use its latest template.

@@ -17,7 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -272,39 +271,11 @@ func TestAnErrorIsNeverAbsent(t *testing.T) {
 	}
 }
 
-func TestImmutableField(t *testing.T) {
-	gk := schema.GroupKind{Group: "apps", Kind: "Deployment"}
-	invalid := func(path *field.Path) error {
-		return apierrors.NewInvalid(gk, "a", field.ErrorList{field.Invalid(path, "x", "any text")})
-	}
-	tests := map[string]struct {
-		err       error
-		kind      string
-		wantField string
-	}{
-		"selector":                         {err: invalid(field.NewPath("spec", "selector")), kind: "Deployment", wantField: "spec.selector"},
-		"a field below an immutable one":   {err: invalid(field.NewPath("spec", "template", "spec")), kind: "Job", wantField: "spec.template.spec"},
-		"a wrong value in a mutable field": {err: invalid(field.NewPath("spec", "replicas")), kind: "Deployment"},
-		"a field with a similar name":      {err: invalid(field.NewPath("spec", "selectors")), kind: "Deployment"},
-		"another kind":                     {err: invalid(field.NewPath("spec", "selector")), kind: "Keep"},
-		"not an error of the API server":   {err: errors.New("spec.selector: field is immutable"), kind: "Deployment"},
-		"no error":                         {kind: "Deployment"},
-	}
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			got, ok := kube.ImmutableField(tt.err, tt.kind)
-			if got != tt.wantField || ok != (tt.wantField != "") {
-				t.Errorf("ImmutableField = %q, %t, want %q", got, ok, tt.wantField)
-			}
-		})
-	}
-}
-
 func TestCacheOptions(t *testing.T) {
 	stripCalled := false
 	opts := kube.CacheOptions(kube.CacheConfig{
 		Namespaces: []string{"rook-ceph"},
-		OwnedOnly:  []client.Object{&corev1.Secret{}, &corev1.Pod{}},
+		OwnedOnly:  []client.Object{&corev1.Secret{}},
 		Selected:   []kube.Selected{{Object: &corev1.Pod{}}},
 		Strip:      func(client.Object) { stripCalled = true },
 	})
@@ -323,7 +294,7 @@ func TestCacheOptions(t *testing.T) {
 			}
 		case *corev1.Pod:
 			if by.Label != nil {
-				t.Errorf("Pods are selected by %v, want no selector, because Selected takes precedence over OwnedOnly", by.Label)
+				t.Errorf("Pods are selected by %v, want no selector, as Selected has none", by.Label)
 			}
 
 			pod := &corev1.Pod{ManagedFields: []metav1.ManagedFieldsEntry{{}}}

@@ -47,9 +47,7 @@ type mappingKey struct {
 func (r *cachingMapper) RESTMapping(gk schema.GroupKind, versions ...string) (*meta.RESTMapping, error) {
 	key := mappingKey{gk, strings.Join(versions, ",")}
 	if mapping, ok := r.known.Load(key); ok {
-		if found, ok := mapping.(*meta.RESTMapping); ok {
-			return found, nil
-		}
+		return mapping.(*meta.RESTMapping), nil
 	}
 
 	mapping, err := r.RESTMapper.RESTMapping(gk, versions...)

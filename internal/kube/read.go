@@ -30,14 +30,10 @@ func Get(ctx context.Context, r client.Reader, key types.NamespacedName, obj cli
 	}
 
 	err = r.Get(ctx, key, obj)
-	switch {
-	case err == nil:
-		return true, nil
-	case apierrors.IsNotFound(err):
-		return false, nil
-	default:
+	if client.IgnoreNotFound(err) != nil {
 		return false, fmt.Errorf("reading %T %s: %w", obj, key, err)
 	}
+	return err == nil, nil
 }
 
 func isPathSegment(name string) bool { return len(rest.IsValidPathSegmentName(name)) == 0 }
@@ -99,11 +95,7 @@ func OnSharedList(ctx context.Context, notify func(client.ObjectList)) context.C
 func NewLike(scheme *runtime.Scheme, obj client.Object) (client.Object, error) {
 	untyped, ok := obj.(*unstructured.Unstructured)
 	if !ok {
-		fresh, ok := reflect.TypeAssert[client.Object](reflect.New(reflect.TypeOf(obj).Elem()))
-		if !ok {
-			return nil, fmt.Errorf("creating an empty %T: not an object", obj)
-		}
-		return fresh, nil
+		return reflect.New(reflect.TypeOf(obj).Elem()).Interface().(client.Object), nil
 	}
 
 	gvk := untyped.GroupVersionKind()
@@ -214,11 +206,7 @@ func Objects(ctx context.Context, r client.Reader, scheme *runtime.Scheme, like 
 
 	var objs []client.Object
 	err = meta.EachListItem(list, func(item runtime.Object) error {
-		obj, ok := item.(client.Object)
-		if !ok {
-			return fmt.Errorf("%T is not an object", item)
-		}
-		objs = append(objs, obj)
+		objs = append(objs, item.(client.Object))
 		return nil
 	})
 	return objs, err

@@ -87,34 +87,29 @@ func KeysWhere[T client.Object](ctx context.Context, cache client.Reader, list c
 	return keys
 }
 
-// OnlyApp passes objects whose label app has this value on to next.
-func OnlyApp(app string, next MapFunc) MapFunc {
+// only passes the objects that match on to next.
+func only(match func(client.Object) bool, next MapFunc) MapFunc {
 	return func(ctx context.Context, cache client.Reader, obj client.Object) []types.NamespacedName {
-		if obj.GetLabels()["app"] != app {
+		if !match(obj) {
 			return nil
 		}
 		return next(ctx, cache, obj)
 	}
+}
+
+// OnlyApp passes objects whose label app has this value on to next.
+func OnlyApp(app string, next MapFunc) MapFunc {
+	return only(func(obj client.Object) bool { return obj.GetLabels()["app"] == app }, next)
 }
 
 // OnlyUnowned forwards objects without an owner to next.
 func OnlyUnowned(next MapFunc) MapFunc {
-	return func(ctx context.Context, cache client.Reader, obj client.Object) []types.NamespacedName {
-		if len(obj.GetOwnerReferences()) > 0 {
-			return nil
-		}
-		return next(ctx, cache, obj)
-	}
+	return only(func(obj client.Object) bool { return len(obj.GetOwnerReferences()) == 0 }, next)
 }
 
 // OnlyNamed passes objects of one name on to next.
 func OnlyNamed(name string, next MapFunc) MapFunc {
-	return func(ctx context.Context, cache client.Reader, obj client.Object) []types.NamespacedName {
-		if obj.GetName() != name {
-			return nil
-		}
-		return next(ctx, cache, obj)
-	}
+	return only(func(obj client.Object) bool { return obj.GetName() == name }, next)
 }
 
 // Named returns a matcher for names. An entry that ends in a dash matches as a prefix.
@@ -129,19 +124,14 @@ func Named(names ...string) func(name string) bool {
 // SpecChanged accepts changes to generation, labels, annotations, finalizers and deletion, and
 // ignores status updates. Do not use it for kinds without a generation.
 func SpecChanged() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		if e.ObjectOld == nil || e.ObjectNew == nil {
-			return false
-		}
-		before := e.ObjectOld
-		after := e.ObjectNew
+	return Updated(func(before, after client.Object) bool {
 		return before.GetUID() != after.GetUID() ||
 			before.GetGeneration() != after.GetGeneration() ||
 			before.GetDeletionTimestamp().IsZero() != after.GetDeletionTimestamp().IsZero() ||
 			!maps.Equal(before.GetLabels(), after.GetLabels()) ||
 			!maps.Equal(before.GetAnnotations(), after.GetAnnotations()) ||
 			!slices.Equal(before.GetFinalizers(), after.GetFinalizers())
-	}}
+	})
 }
 
 // Updated accepts the updates of a T for which changed returns true, and all events that are not updates.
@@ -165,12 +155,3 @@ func NotCreated() predicate.Predicate {
 
 // Changed accepts all events except informer resyncs.
 func Changed() predicate.Predicate { return predicate.ResourceVersionChangedPredicate{} }
-
-// typeOf returns a key that tells kinds apart. It is the Go type, plus the kind if obj states one, because all
-// unstructured objects have the same Go type.
-func typeOf(obj client.Object) string {
-	if gvk := obj.GetObjectKind().GroupVersionKind(); gvk.Kind != "" {
-		return fmt.Sprintf("%T %s", obj, gvk.GroupKind())
-	}
-	return fmt.Sprintf("%T", obj)
-}

@@ -323,7 +323,7 @@ func (controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, observed 
 	// The object is new, or names another user now. The previous user is released before the new one is recorded.
 	if heldUser(obj) != name {
 		released := observed.planRelease(obj, cluster)
-		if len(released.Do) > 0 || released.Wait != nil {
+		if released.Pending() {
 			return released
 		}
 

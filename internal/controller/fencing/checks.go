@@ -264,7 +264,7 @@ func hadTimeToUnmount(observed Observed, cl *cephv1.CephCluster, suspect *suspec
 // would discard what the unmount has not written yet. A mount that Ceph does not hear from cannot finish its unmount, however:
 // it would write when its network returns.
 func isNotUnmounting(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *cephv1.Problem {
-	if !isReady(observed.Nodes[suspect.Name]) || observed.isFencedByDriver(suspect) {
+	if !kube.NodeReady(observed.Nodes[suspect.Name]) || observed.isFencedByDriver(suspect) {
 		return nil
 	}
 

@@ -44,15 +44,13 @@ func taintedByOthers(node *corev1.Node) bool {
 	return hasTaint(node, func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeOutOfService && !isOurs(t) })
 }
 
-func isReady(node *corev1.Node) bool { return node != nil && kube.NodeReady(node) }
-
 // isLost reports whether the kubelet is unreachable. A node that is merely NotReady is not lost, because its kubelet still
 // answers. That kubelet cannot stop pods while its container runtime is down.
-func isLost(node *corev1.Node) bool { return node != nil && kube.NodeUnreachable(node) }
+func isLost(node *corev1.Node) bool { return kube.NodeUnreachable(node) }
 
 // inService reports whether a node is Ready and not tainted out-of-service. Only on such a node does Kubernetes wait for
 // the kubelet to unmount a volume before it detaches that volume.
-func inService(node *corev1.Node) bool { return isReady(node) && !outOfService(node) }
+func inService(node *corev1.Node) bool { return kube.NodeReady(node) && !outOfService(node) }
 
 // internalIPs returns the internal addresses of a Node. It leaves out external addresses, because nodes behind one gateway
 // share them.

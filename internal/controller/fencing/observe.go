@@ -187,7 +187,7 @@ func (s Observed) needsWriters(cl *cephv1.CephCluster, suspect *suspect) (needed
 	case causeReleased:
 		// Kubernetes is already moving the volumes, so the known addresses are blocklisted first. Only a Ready node is
 		// looked at before, because it may be unmounting.
-		return isReady(s.Nodes[suspect.Name]), true
+		return kube.NodeReady(s.Nodes[suspect.Name]), true
 	case causeDeleted:
 		// While the machine may still be unmounting, one live client is enough to postpone the fence.
 		return true, s.mayStillUnmount(suspect)

@@ -217,7 +217,7 @@ func (s Observed) isReleased(suspect *suspect) bool {
 	switch {
 	case node == nil:
 		return record.Node != "" // the record of a node that had unmounted is gone
-	case outOfService(node) && !isReady(node):
+	case outOfService(node) && !kube.NodeReady(node):
 		// Kubernetes now deletes the pods by force, so the fence does not wait for the first detach.
 		return len(record.ClientIPs) > 0 || len(suspect.HeldVolumes) > 0
 	}
@@ -267,7 +267,7 @@ func (s Observed) refuseRequest(suspect *suspect) string {
 	switch node := s.Nodes[suspect.Name]; {
 	case node == nil:
 		return "there is no such Node, and no record of its addresses" // a deleted Node with a record is released
-	case isReady(node):
+	case kube.NodeReady(node):
 		return "it is Ready; drain it instead"
 	case !isLost(node):
 		return "its kubelet answers; drain it, or switch it off first"
@@ -380,7 +380,7 @@ func (s Observed) inheritorOf(saved fence, except string) string {
 		inherited := slices.ContainsFunc(saved.Addresses, func(ip netip.Addr) bool {
 			return slices.Contains(pod.Status.PodIPs, corev1.PodIP{IP: ip.String()})
 		})
-		if inherited && !kube.PodEnded(pod) && node != except && isReady(s.Nodes[node]) {
+		if inherited && !kube.PodEnded(pod) && node != except && kube.NodeReady(s.Nodes[node]) {
 			return node
 		}
 	}
@@ -484,7 +484,7 @@ func (s Observed) pollInterval(cl *cephv1.CephCluster, suspect *suspect) time.Du
 	if timeout := cl.Spec.NodeFencing.Timeout; timeout != nil && s.Now.Sub(lostAt) < timeout.Duration+detachTime {
 		return pollActive
 	}
-	if s.Now.Sub(lostAt) < time.Hour || isReady(s.Nodes[suspect.Name]) {
+	if s.Now.Sub(lostAt) < time.Hour || kube.NodeReady(s.Nodes[suspect.Name]) {
 		return pollWaiting
 	}
 	return pollIdle

@@ -95,10 +95,10 @@ func (s Observed) describeFenced(cl *cephv1.CephCluster, suspect *suspect, saved
 	case len(attached) > 0:
 		remedy := advice.Do("look for the error").Command("kubectl describe volumeattachments").Then("delete any pod that tolerates the taint")
 		return blocked("DetachStuck", "Kubernetes has not detached volume "+kit.Few(attached), remedy)
-	case isReady(node) && slices.ContainsFunc(s.Pods, func(pod corev1.Pod) bool { return pod.Spec.NodeName == suspect.Name && isMonOrOSD(&pod) }):
+	case kube.NodeReady(node) && slices.ContainsFunc(s.Pods, func(pod corev1.Pod) bool { return pod.Spec.NodeName == suspect.Name && isMonOrOSD(&pod) }):
 		message := "it has returned and may run mons and OSDs, but cannot mount volumes until its old mounts are gone"
 		return blocked(reasonAwaitingReboot, message, advice.Do("drain it, reboot it and uncordon it"))
-	case isReady(node):
+	case kube.NodeReady(node):
 		return blocked(reasonAwaitingReboot, "it has returned, but cannot mount volumes until its old mounts are gone", advice.Do("reboot it"))
 	}
 	return blocked(reasonAwaitingReboot, "its volumes are released, and it is unfenced when it has rebooted", advice.Do("reboot it").And(ifGone))

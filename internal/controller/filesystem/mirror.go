@@ -339,7 +339,7 @@ func (s *mirrorState) planChanges(filesystem *cephv1.CephFilesystem) kit.Plan {
 // planDisable removes what came from the spec, and then disables mirroring unless a peer was added by hand.
 func (s *mirrorState) planDisable(filesystem *cephv1.CephFilesystem) kit.Plan {
 	plan := s.planChanges(filesystem)
-	if len(plan.Do) > 0 || plan.Wait != nil {
+	if plan.Pending() {
 		return plan
 	}
 

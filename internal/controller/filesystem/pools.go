@@ -208,7 +208,7 @@ func (s *state) planPools(filesystem *cephv1.CephFilesystem, daemonsSettled bool
 	}
 
 	// Pools are attached and detached only once all of them exist and match the spec.
-	if len(plan.Do) > 0 || plan.Wait != nil {
+	if plan.Pending() {
 		plan.Do = append(s.saveRunning(filesystem, s.record.DataPools), plan.Do...)
 		return plan
 	}

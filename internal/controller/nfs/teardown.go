@@ -137,7 +137,7 @@ func (*controller) Teardown(nfs *cephv1.CephNFS, _ access.Cluster, observed stat
 	}
 
 	plan := kit.Join(observed.lost.Plan(), observed.servers.Plan())
-	if plan.Wait != nil || len(plan.Do) > 0 {
+	if plan.Pending() {
 		return plan
 	}
 

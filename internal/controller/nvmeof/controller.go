@@ -402,7 +402,7 @@ func (controller) Plan(gw *cephv1.CephNVMeOFGateway, _ access.Cluster, observed 
 // the registrations of surplus gateways.
 func (s *state) planGateways() kit.Plan {
 	plan := s.daemons.Plan()
-	idle := len(plan.Do) == 0 && plan.Wait == nil
+	idle := !plan.Pending()
 
 	for i, id := range s.allIDs() {
 		external := s.services[nameOf(id)+externalSuffix]

@@ -9,7 +9,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -74,10 +73,7 @@ func (c controller) belongsToDriver(ctx context.Context, deployment *appsv1.Depl
 	}
 
 	driver, err := kube.Lookup[csiv1.Driver](ctx, c.reader.Live, client.ObjectKey{Namespace: deployment.Namespace, Name: owner.Name})
-	if meta.IsNoMatchError(err) {
-		return false, nil
-	}
-	return driver != nil, err
+	return driver != nil, kube.IgnoreUninstalled(err)
 }
 
 // policy closes the two management ports, which have no authentication, to all but s.managers. Other

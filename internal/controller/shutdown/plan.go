@@ -228,7 +228,7 @@ func (o Observed) planRunning(cl *cephv1.CephCluster) kit.Plan {
 		}
 	}
 
-	if plan.Wait == nil && len(plan.Do) == 0 {
+	if !plan.Pending() {
 		plan.Conditions = withoutCondition(names.ConditionStopped).Conditions
 	}
 	return plan

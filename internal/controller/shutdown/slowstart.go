@@ -54,7 +54,7 @@ func (c *Maintenance) findSlowStarts(
 		if err != nil {
 			return nil, false, err
 		}
-		if node != nil && kube.NodeReady(node) {
+		if kube.NodeReady(node) {
 			slow[ceph.OSDName(id)] = nooutHold{}
 		}
 	}

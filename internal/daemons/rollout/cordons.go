@@ -79,10 +79,10 @@ func (s *State) observeCordons(ctx context.Context, group Group) error {
 	return nil
 }
 
-// runningOn returns the node of a running daemon's pods, or "". Pods that have ended can be left over on other nodes.
+// runningOn returns the node of a running daemon's pods, or "". pods must come from listPods, which omits those that have ended.
 func runningOn(pods []corev1.Pod) string {
 	for i := range pods {
-		if pod := &pods[i]; pod.Spec.NodeName != "" && pod.DeletionTimestamp == nil && !kube.PodEnded(pod) {
+		if pod := &pods[i]; pod.Spec.NodeName != "" && pod.DeletionTimestamp == nil {
 			return pod.Spec.NodeName
 		}
 	}

@@ -180,12 +180,10 @@ func startTime(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, 
 
 	var starts []time.Duration
 	for i := range list.Items {
-		for _, condition := range list.Items[i].Status.Conditions {
-			took := condition.LastTransitionTime.Sub(list.Items[i].CreationTimestamp.Time)
-			isReady := condition.Type == corev1.PodReady && condition.Status == corev1.ConditionTrue
-			if isReady && took >= 0 && took < StuckAfter {
-				starts = append(starts, max(took, time.Second))
-			}
+		ready := kube.PodCondition(&list.Items[i], corev1.PodReady)
+		took := ready.LastTransitionTime.Sub(list.Items[i].CreationTimestamp.Time)
+		if ready.Status == corev1.ConditionTrue && took >= 0 && took < StuckAfter {
+			starts = append(starts, max(took, time.Second))
 		}
 	}
 	return cmp.Or(median(starts), usualStart)

@@ -215,7 +215,7 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 			if err != nil {
 				return err
 			}
-			daemon.away = node == nil || !kube.NodeReady(node)
+			daemon.away = !kube.NodeReady(node)
 			cordoned[host] = node != nil && node.Spec.Unschedulable
 		}
 
@@ -258,7 +258,7 @@ func mustLeaveFailedNode(ctx context.Context, cache client.Reader, daemon *membe
 	if err != nil {
 		return false, err
 	}
-	return node == nil || !kube.NodeReady(node), nil
+	return !kube.NodeReady(node), nil
 }
 
 // changedRecently reports whether a pod was created, or its readiness has changed, less than StuckAfter ago.
@@ -274,13 +274,10 @@ func (s *State) becameReadyRecently(node corev1.Node) bool {
 
 // readinessUnchangedSince returns the later of start and the pod's last change of readiness.
 func readinessUnchangedSince(pod *corev1.Pod, start time.Time) time.Time {
-	since := start
-	for _, condition := range pod.Status.Conditions {
-		if condition.Type == corev1.PodReady && condition.LastTransitionTime.After(since) {
-			since = condition.LastTransitionTime.Time
-		}
+	if changed := kube.PodCondition(pod, corev1.PodReady).LastTransitionTime.Time; changed.After(start) {
+		return changed
 	}
-	return since
+	return start
 }
 
 // volumeNode returns the node that has the volume of a portable OSD, or "". An evicted pod keeps the volume

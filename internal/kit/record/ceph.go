@@ -131,7 +131,7 @@ func (e OmapEntry[T]) Read(ctx context.Context, objects ceph.Objects) (value T, 
 // stored returns the record's JSON in its present form.
 func (e OmapEntry[T]) stored(ctx context.Context, objects ceph.Objects) (data []byte, found bool, _ error) {
 	omap, err := objects.Omap(ctx, e.Object)
-	if err != nil && !ceph.NotFound(err) {
+	if ceph.IgnoreNotFound(err) != nil {
 		return nil, false, fmt.Errorf("reading %s: %w", e, err)
 	}
 	data, found = omap[e.Key]

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -20,6 +19,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 // OperatorName is the name of the operator's Deployment and container, and its app label.
@@ -87,9 +88,7 @@ func OneLine(s string) string {
 
 // PodReady reports whether a pod's Ready condition is true.
 func PodReady(pod *corev1.Pod) bool {
-	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-	})
+	return kube.PodCondition(pod, corev1.PodReady).Status == corev1.ConditionTrue
 }
 
 // Patch calls change, and patches obj. It fails with a conflict if obj has changed since it was read.

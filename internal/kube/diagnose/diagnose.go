@@ -21,6 +21,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 )
@@ -165,10 +166,8 @@ func Inspect(pod *corev1.Pod) Diagnosis {
 	if pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodSucceeded {
 		return Diagnosis{}
 	}
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonUnschedulable {
-			return explainUnschedulable(pod, c.Message)
-		}
+	if kube.IsUnschedulable(pod) {
+		return explainUnschedulable(pod, kube.PodCondition(pod, corev1.PodScheduled).Message)
 	}
 
 	if pod.Status.Phase == corev1.PodFailed && pod.Status.Reason != "" {
@@ -252,9 +251,7 @@ func ReleaseVolumes(node string) advice.Remedy {
 // LostSandbox reports whether a pod with restartPolicy Never lost its sandbox after one container had ended and before the
 // next began. The kubelet creates no new sandbox, and since no container has failed, it leaves the pod pending.
 func LostSandbox(p *corev1.Pod) bool {
-	noSandbox := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReadyToStartContainers && c.Status == corev1.ConditionFalse
-	})
+	noSandbox := kube.PodCondition(p, corev1.PodReadyToStartContainers).Status == corev1.ConditionFalse
 	initEnded := slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool { return s.State.Terminated != nil })
 	return p.Spec.RestartPolicy == corev1.RestartPolicyNever && p.Status.Phase == corev1.PodPending && noSandbox && initEnded
 }
@@ -262,9 +259,7 @@ func LostSandbox(p *corev1.Pod) bool {
 // Misconfigured reports whether a pod fails for a reason that lies in its specification: it fits no node,
 // its image or a reference is missing, or it runs out of memory.
 func Misconfigured(p *corev1.Pod) bool {
-	unschedulable := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable
-	})
+	unschedulable := kube.PodCondition(p, corev1.PodScheduled).Reason == corev1.PodReasonUnschedulable
 	misconfigured := func(s corev1.ContainerStatus) bool {
 		waiting := cmp.Or(s.State.Waiting, &corev1.ContainerStateWaiting{}).Reason
 		end := cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated, &corev1.ContainerStateTerminated{})
@@ -341,9 +336,7 @@ func startedOverSince(p *corev1.Pod, at time.Time) bool {
 	initRanAgain := slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool {
 		return s.State.Terminated != nil && s.State.Terminated.StartedAt.After(at)
 	})
-	return initRanAgain || slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReadyToStartContainers && c.LastTransitionTime.After(at)
-	})
+	return initRanAgain || kube.PodCondition(p, corev1.PodReadyToStartContainers).LastTransitionTime.After(at)
 }
 
 // explainEnd explains why a container that should keep running has ended. end may be nil.

@@ -173,7 +173,7 @@ func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if secret := imported.Secret; secret.Annotations[names.ImportedAnnotation] == "" || secret.Labels[names.OwnedLabel] == "" {
 		plan.Do = []kit.Action{markImported(&corev1.Secret{ObjectMeta: secret.ObjectMeta})}
 	}
-	if plan.Wait != nil || len(plan.Do) > 0 {
+	if plan.Pending() {
 		return plan
 	}
 	return kit.Join(kit.Plan{Next: plan.Next}, followMons(cl, observed), planMetrics(cl, observed), planImage(cl, observed))

@@ -17,7 +17,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -96,16 +95,10 @@ func toAffectedClusters(ctx context.Context, cache client.Reader, obj client.Obj
 }
 
 func nodeChanged() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, okBefore := e.ObjectOld.(*corev1.Node)
-		after, okAfter := e.ObjectNew.(*corev1.Node)
-		if !okBefore || !okAfter {
-			return true
-		}
-
+	return kube.Updated(func(before, after *corev1.Node) bool {
 		rebooted := before.Status.NodeInfo.BootID != after.Status.NodeInfo.BootID
 		return kube.NodeReady(before) != kube.NodeReady(after) || rebooted || hasDriver(before) != hasDriver(after)
-	}}
+	})
 }
 
 // state is the input to Plan.

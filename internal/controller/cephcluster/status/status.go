@@ -19,7 +19,6 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
@@ -64,15 +63,9 @@ func Options() kit.Options {
 // resultsChanged matches changes to what other controllers report. It ignores this controller's own fields, to
 // avoid a reconcile loop.
 func resultsChanged() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
-		after, okAfter := e.ObjectNew.(*cephv1.CephCluster)
-		if !okBefore || !okAfter {
-			return false
-		}
-
+	return kube.Updated(func(before, after *cephv1.CephCluster) bool {
 		return !reflect.DeepEqual(reportsOf(before), reportsOf(after))
-	}}
+	})
 }
 
 // Observed is the input to Plan.

@@ -47,7 +47,7 @@ func (c *Controller) stuckOnLostNodes(ctx context.Context, deployments []appsv1.
 		if err != nil {
 			return nil, fmt.Errorf("checking whether node %s is reachable: %w", name, err)
 		}
-		if node != nil && kube.NodeUnreachable(node) {
+		if kube.NodeUnreachable(node) {
 			problems = append(problems, stuckOnNode(node, byNode[name]))
 		}
 	}

@@ -91,7 +91,7 @@ func (*controller) Teardown(_ *bucketClaim, observed state) kit.Plan {
 	var plan kit.Plan
 	if observed.desiredOB != nil {
 		plan = observed.reclaim()
-		if len(plan.Do) > 0 || plan.Wait != nil {
+		if plan.Pending() {
 			return observed.pinToStore(plan)
 		}
 
