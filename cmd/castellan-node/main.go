@@ -16,18 +16,15 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
 	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
+	_ "github.com/castellan-storage/castellan/internal/node/pod/earlyprobe" // answers a probe before main starts
 	"github.com/castellan-storage/castellan/internal/node/pod/rotate"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 func main() {
-	// A plain probe is answered without building the command tree, because it runs every few seconds.
-	wasProbe, err := probe(os.Args[1:])
-	if !wasProbe {
-		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-		err = root().ExecuteContext(ctx)
-		stop()
-	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	err := root().ExecuteContext(ctx)
+	stop()
 
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "castellan-node:", err)

@@ -19,7 +19,7 @@ func mirrorProgressCmd() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			reporter := fsmirror.Reporter{
 				Sockets: "/run/ceph/ceph-client." + args[0] + ".*.asok",
-				Query:   func(socket, command string) ([]byte, error) { return asok.Query(socket, command, probeTimeout) },
+				Query:   func(socket, command string) ([]byte, error) { return asok.Query(socket, command, asok.ProbeTimeout) },
 				Run: func(ctx context.Context, stdin []byte, program string, programArgs ...string) ([]byte, error) {
 					return run.Exec{Timeout: time.Minute}.Feed(ctx, stdin, program, slices.Concat([]string{"--id=" + args[0]}, args[1:], programArgs)...)
 				},

@@ -124,27 +124,19 @@ func daemonSocket(t *testing.T, reply func(cmd string) string) (path string, ask
 	return path, func() []string { mu.Lock(); defer mu.Unlock(); return got }
 }
 
-// Only the standard probe command line takes the fast path.
+// There is no daemon osd.none. Both a plain probe and one with --timeout must fail, and name its socket. The plain probe
+// must end before most packages are initialized.
 func TestProbe(t *testing.T) {
-	for _, args := range [][]string{
-		nil,
-		{"probe"},
-		{"probe", "osd"},
-		{"probe", "osd", "1", "2"},
-		{"probe", "--help", "1"},
-		{"probe", "--timeout", "1s", "osd", "1"},
-		{"pause", "osd", "1"},
-	} {
-		if handled, err := probe(args); handled || err != nil {
-			t.Errorf("probe(%q) = %v, %v; want it left to the command tree", args, handled, err)
-		}
+	plain := exec.CommandContext(t.Context(), os.Args[0], "probe", "osd", "none")
+	plain.Env = append(os.Environ(), "GODEBUG=inittrace=1")
+	out, err := plain.CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "/run/ceph/ceph-osd.none.asok") {
+		t.Errorf("the probe ends with %v, want an error that names the socket:\n%s", err, out)
+	}
+	if packages := strings.Count(string(out), " ms clock, "); packages == 0 || packages > 30 {
+		t.Errorf("the probe initializes %d packages, want 1 to 30:\n%s", packages, out)
 	}
 
-	// There is no daemon osd.none. Both the fast path and the command with --timeout must fail, and name its socket.
-	handled, err := probe([]string{"probe", "osd", "none"})
-	if !handled || err == nil || !strings.Contains(err.Error(), "/run/ceph/ceph-osd.none.asok") {
-		t.Errorf("probe = %v, %v; want true and an error that names the socket", handled, err)
-	}
 	cmd := root()
 	cmd.SetArgs([]string{"probe", "osd", "none", "--timeout", "1s"})
 	if err := cmd.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), "/run/ceph/ceph-osd.none.asok") {

@@ -19,7 +19,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/osd/pvc"
 	"github.com/castellan-storage/castellan/internal/node/pod/asok"
 	"github.com/castellan-storage/castellan/internal/node/run"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // This file has the commands that most Ceph pods need (copy, ceph-version, probe and chown), and the helpers that start a daemon.
@@ -96,24 +95,7 @@ func versionCmd() *cobra.Command {
 	}
 }
 
-// probeTimeout limits the wait for the daemon's reply. It is shorter than the kubelet's timeout.
-const probeTimeout = 4 * time.Second
-
-// probe handles the command line "probe TYPE ID" without cobra. It runs every few seconds per daemon, and building the
-// command tree would double its cost. For any other command line, it does nothing and handled is false.
-func probe(args []string) (handled bool, err error) {
-	if len(args) != 3 || args[0] != "probe" || strings.HasPrefix(args[1], "-") || strings.HasPrefix(args[2], "-") {
-		return false, nil
-	}
-
-	// An OSD that hold-flapping keeps down passes, or the kubelet would restart it before the delay has ended.
-	if _, err := os.Stat(wire.HeldMarker); err == nil {
-		return true, nil
-	}
-	return true, asok.Probe(args[1], args[2], probeTimeout)
-}
-
-// probeCmd provides the help text and --timeout flag for probe.
+// probeCmd provides the help text and --timeout flag for probe. Package earlyprobe answers a probe without flags.
 func probeCmd() *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -122,7 +104,7 @@ func probeCmd() *cobra.Command {
 			return asok.Probe(args[0], args[1], timeout)
 		},
 	}
-	cmd.Flags().DurationVar(&timeout, "timeout", probeTimeout, "how long to wait for the reply")
+	cmd.Flags().DurationVar(&timeout, "timeout", asok.ProbeTimeout, "how long to wait for the reply")
 	return cmd
 }
 

@@ -2,22 +2,16 @@
 // microseconds, while the `ceph` CLI starts Python and takes a third of a second. Probes run every
 // few seconds per daemon, so the client uses plain system calls that need no setup.
 //
-// Interpreting replies is left to callers.
+// Interpreting replies is left to callers. Package earlyprobe says why the imports are so few.
 package asok
 
 import (
-	"bytes"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
+	"strconv"
+	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
-
-	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
 // maxReply limits a reply, in bytes. mon_status of a large cluster is around 100 KiB.
@@ -33,32 +27,40 @@ func Path(daemonType, id string) string {
 //
 // The request is NUL-terminated JSON; the reply has a four-byte big-endian length prefix.
 func Query(path, prefix string, timeout time.Duration) ([]byte, error) {
-	conn, err := dial(path, time.Now().Add(timeout))
+	reply, err := query(path, prefix, time.Now().Add(timeout))
 	if err != nil {
-		return nil, fmt.Errorf("asking %s: %w", path, err)
+		return nil, &os.PathError{Op: "sending " + strconv.Quote(prefix) + " to", Path: path, Err: err}
+	}
+	return reply, nil
+}
+
+func query(path, prefix string, deadline time.Time) ([]byte, error) {
+	conn, err := dial(path, deadline)
+	if err != nil {
+		return nil, err
 	}
 	defer conn.close()
 
-	name, _ := json.Marshal(prefix) // a string always encodes
-	if err := conn.send(`{"format":"json","prefix":` + string(name) + "}\x00"); err != nil {
-		return nil, fmt.Errorf("asking %s for %q: %w", path, prefix, err)
+	// Go and JSON quote printable text in the same way.
+	if err := conn.send(`{"format":"json","prefix":` + strconv.Quote(prefix) + "}\x00"); err != nil {
+		return nil, err
 	}
 
 	var size [4]byte
 	if err := conn.fill(size[:]); err != nil {
-		return nil, fmt.Errorf("reading the reply of %s to %q: %w", path, prefix, err)
+		return nil, err
 	}
-	length := binary.BigEndian.Uint32(size[:])
+	length := uint32(size[0])<<24 | uint32(size[1])<<16 | uint32(size[2])<<8 | uint32(size[3])
 	if length > maxReply {
-		return nil, fmt.Errorf("reading the reply of %s to %q: %d bytes is too much", path, prefix, length)
+		return nil, errors.New("the reply is too large")
 	}
 
 	reply := make([]byte, length)
-	if err := conn.fill(reply); err != nil {
-		return nil, fmt.Errorf("reading the reply of %s to %q: %w", path, prefix, err)
-	}
-	return reply, nil
+	return reply, conn.fill(reply)
 }
+
+// ProbeTimeout limits a probe's wait for the daemon's reply. It is shorter than the kubelet's timeout.
+const ProbeTimeout = 4 * time.Second
 
 // Probe is a liveness check. It returns an error unless the daemon answers its status command within timeout.
 func Probe(daemonType, id string, timeout time.Duration) error {
@@ -83,13 +85,18 @@ func probe(path, daemonType, id string, timeout time.Duration) error {
 
 	// An OSD opens its socket first, and registers its commands only once it has read its store. Until then it answers with
 	// EINVAL, in plain text.
-	if bytes.HasPrefix(out, []byte("ERROR: (22)")) {
-		return fmt.Errorf("%s.%s is still starting", daemonType, id)
+	name := daemonType + "." + id
+	if hasPrefix(out, "ERROR: (22)") {
+		return errors.New(name + " is still starting")
 	}
-	if !json.Valid(ceph.StandardJSON(out)) {
-		return fmt.Errorf("%s.%s answers %q with something that is not JSON", daemonType, id, prefix)
+	if !hasPrefix(out, "{") {
+		return errors.New(name + " answers " + strconv.Quote(prefix) + " with something that is not JSON")
 	}
 	return nil
+}
+
+func hasPrefix(reply []byte, prefix string) bool {
+	return string(reply[:min(len(reply), len(prefix))]) == prefix
 }
 
 // socket is a blocking connection with a deadline. Package net would start the runtime's poller
@@ -100,21 +107,21 @@ type socket struct {
 }
 
 func dial(path string, deadline time.Time) (socket, error) {
-	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return socket{}, os.NewSyscallError("socket", err)
 	}
 	conn := socket{fd: fd, deadline: deadline}
 
 	// connect blocks once a hung daemon's backlog is full.
-	if err := conn.do("connect", unix.SO_SNDTIMEO, func() error { return unix.Connect(fd, &unix.SockaddrUnix{Name: path}) }); err != nil {
+	if err := conn.do("connect", syscall.SO_SNDTIMEO, func() error { return syscall.Connect(fd, &syscall.SockaddrUnix{Name: path}) }); err != nil {
 		conn.close()
 		return socket{}, err
 	}
 	return conn, nil
 }
 
-func (s socket) close() { _ = unix.Close(s.fd) }
+func (s socket) close() { _ = syscall.Close(s.fd) }
 
 // do makes a system call, and repeats it after a signal or a socket timeout until the deadline has passed. name is the
 // call's name in errors. timeoutOption is SO_SNDTIMEO or SO_RCVTIMEO, which applies per call, so each try gets the
@@ -125,13 +132,13 @@ func (s socket) do(name string, timeoutOption int, call func() error) error {
 		if left < time.Microsecond {
 			return os.NewSyscallError(name, os.ErrDeadlineExceeded)
 		}
-		timeout := unix.NsecToTimeval(left.Nanoseconds())
-		if err := unix.SetsockoptTimeval(s.fd, unix.SOL_SOCKET, timeoutOption, &timeout); err != nil {
+		timeout := syscall.NsecToTimeval(left.Nanoseconds())
+		if err := syscall.SetsockoptTimeval(s.fd, syscall.SOL_SOCKET, timeoutOption, &timeout); err != nil {
 			return os.NewSyscallError("setsockopt", err)
 		}
 
 		err := call()
-		if !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.EAGAIN) {
+		if !errors.Is(err, syscall.EINTR) && !errors.Is(err, syscall.EAGAIN) {
 			return os.NewSyscallError(name, err)
 		}
 	}
@@ -139,9 +146,9 @@ func (s socket) do(name string, timeoutOption int, call func() error) error {
 
 func (s socket) send(text string) error {
 	for rest := []byte(text); len(rest) > 0; {
-		err := s.do("send", unix.SO_SNDTIMEO, func() error {
+		err := s.do("send", syscall.SO_SNDTIMEO, func() error {
 			// Return an error instead of raising SIGPIPE if the daemon has exited.
-			n, err := unix.SendmsgN(s.fd, rest, nil, nil, unix.MSG_NOSIGNAL)
+			n, err := syscall.SendmsgN(s.fd, rest, nil, nil, syscall.MSG_NOSIGNAL)
 			rest = rest[max(0, n):]
 			return err
 		})
@@ -156,8 +163,8 @@ func (s socket) send(text string) error {
 func (s socket) fill(buf []byte) error {
 	for len(buf) > 0 {
 		n := 0
-		err := s.do("read", unix.SO_RCVTIMEO, func() (err error) {
-			n, err = unix.Read(s.fd, buf)
+		err := s.do("read", syscall.SO_RCVTIMEO, func() (err error) {
+			n, err = syscall.Read(s.fd, buf)
 			return err
 		})
 		if err != nil {
