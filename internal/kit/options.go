@@ -24,6 +24,8 @@ type Env struct {
 	Client client.Client
 	// Live reads directly from the API server, for checks before destructive steps.
 	Live client.Reader
+	// Namespaces is the number of namespaces that are watched, or 0 for all.
+	Namespaces int
 	// Served asks API discovery whether a kind still exists. If nil, every kind is assumed to.
 	Served func(schema.GroupVersionKind) (bool, error)
 	// Recorder sends events. nil sends none.
@@ -98,8 +100,8 @@ type Options struct {
 	// When filters events of the primary resource. nil accepts changes to generation, labels,
 	// annotations, finalizers and deletion, but not to status.
 	When predicate.Predicate
-	// Concurrency is the number of workers; four times PerNamespace if zero. A hung reconcile
-	// occupies one worker, which costs only a goroutine.
+	// Concurrency is the number of workers. If zero, there are PerNamespace for each of Env.Namespaces, but for at most
+	// four. Set it if keys can be in other namespaces. A hung reconcile occupies one worker, which costs only a goroutine.
 	Concurrency int
 	// PerNamespace limits the workers one namespace may use; 4 if zero. This keeps an unreachable
 	// cluster with hundreds of OSDs from starving the others. Namespaces also take turns in the queue.

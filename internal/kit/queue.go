@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"k8s.io/client-go/util/workqueue"
+	"k8s.io/utils/clock"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
@@ -31,6 +32,8 @@ type fairQueue struct {
 	workqueue.TypedRateLimiter[reconcile.Request]
 	// turns stores the requests of TypedInterface, and decides their order.
 	turns *turns
+	// onAdd is called whenever a request is ready for a worker.
+	onAdd func()
 	// slowPolls and driftChecks hold the polls that are due. They are nil if polls are not limited.
 	slowPolls, driftChecks workqueue.TypedInterface[reconcile.Request]
 
@@ -46,14 +49,29 @@ type delay struct {
 
 var _ priorityqueue.PriorityQueue[reconcile.Request] = &fairQueue{}
 
-func newFairQueue(name string, backoff workqueue.TypedRateLimiter[reconcile.Request], perNamespace int, pollGap time.Duration) *fairQueue {
-	queue := &fairQueue{TypedRateLimiter: backoff, turns: newTurns(perNamespace), delayed: map[reconcile.Request]*delay{}}
-	queue.TypedInterface = workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[reconcile.Request]{Name: name, Queue: queue.turns})
-	if pollGap > 0 {
-		queue.slowPolls = queue.newPolls(pollGap)
-		queue.driftChecks = queue.newPolls(pollGap)
+// newFairQueue returns the queue of the controller that opt describes.
+func newFairQueue(opt Options, backoff workqueue.TypedRateLimiter[reconcile.Request], onAdd func()) *fairQueue {
+	queue := &fairQueue{TypedRateLimiter: backoff, turns: newTurns(opt.PerNamespace), onAdd: onAdd, delayed: map[reconcile.Request]*delay{}}
+	queue.TypedInterface = workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[reconcile.Request]{
+		Name: opt.Name, Queue: queue.turns, Clock: gaugeClock{},
+	})
+	if opt.PollGap > 0 {
+		queue.slowPolls = queue.newPolls(opt.PollGap)
+		queue.driftChecks = queue.newPolls(opt.PollGap)
 	}
 	return queue
+}
+
+// gaugeInterval is how often a queue updates its gauges of unfinished work. It is shorter than usual scrape intervals.
+// With client-go's 500 ms, the wake-ups of sixty queues would take half of the idle operator's CPU time.
+const gaugeInterval = 10 * time.Second
+
+// gaugeClock sets the period of a queue's only ticker, for which client-go has no option.
+type gaugeClock struct{ clock.RealClock }
+
+// NewTicker implements clock.WithTicker.
+func (c gaugeClock) NewTicker(time.Duration) clock.Ticker {
+	return c.RealClock.NewTicker(gaugeInterval)
 }
 
 // newPolls returns a queue whose requests move to q one at a time, with the namespaces taking turns.
@@ -65,7 +83,7 @@ func (q *fairQueue) newPolls(gap time.Duration) workqueue.TypedInterface[reconci
 			storage.takeChanged(req) // only to drop the request's state
 			storage.release(req.Namespace)
 			polls.Done(req)
-			q.TypedInterface.Add(req) // not marked as changed
+			q.add(req, false)
 			<-time.After(gap)
 		}
 	}()
@@ -78,6 +96,7 @@ func (q *fairQueue) add(req reconcile.Request, changed bool) {
 		q.turns.markChanged(req)
 	}
 	q.TypedInterface.Add(req)
+	q.onAdd()
 }
 
 // Add implements workqueue.TypedInterface.

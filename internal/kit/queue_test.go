@@ -3,6 +3,7 @@ package kit
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/metrics"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
@@ -24,7 +26,8 @@ func requestFor(namespace string, n int) reconcile.Request {
 
 // newTestQueue returns a queue without backoff, and with a PollGap of 200 ms.
 func newTestQueue(t *testing.T, perNamespace int) *fairQueue {
-	queue := newFairQueue("", workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](0, 0), perNamespace, 200*time.Millisecond)
+	opt := Options{PerNamespace: perNamespace, PollGap: 200 * time.Millisecond}
+	queue := newFairQueue(opt, workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](0, 0), func() {})
 	t.Cleanup(queue.ShutDown)
 	return queue
 }
@@ -169,6 +172,52 @@ func TestAReconcileCancelsThePendingRequeue(t *testing.T) {
 			t.Errorf("%d reconciles, want 1", reconciles)
 		}
 	})
+}
+
+// Each update of the gauges wakes the process, also while the queue is empty.
+func TestGaugesAreUpdatedSixTimesAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		queue := newFairQueue(Options{Name: t.Name(), PerNamespace: 1}, nil, func() {})
+		defer queue.ShutDown()
+		queue.Add(requestFor("hangs", 0))
+		queue.GetWithPriority()
+
+		var values []float64
+		for range 60 {
+			time.Sleep(time.Second)
+			synctest.Wait()
+			values = append(values, unfinishedSeconds(t, t.Name()))
+		}
+		if got, want := slices.Compact(values), []float64{0, 10, 20, 30, 40, 50, 60}; !slices.Equal(got, want) {
+			t.Errorf("the gauge of unfinished work goes through %v, want %v", got, want)
+		}
+	})
+}
+
+// unfinishedSeconds reads a queue's gauge of unfinished work.
+func unfinishedSeconds(t *testing.T, queue string) float64 {
+	t.Helper()
+	families, err := metrics.Registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, family := range families {
+		for _, metric := range family.GetMetric() {
+			if family.GetName() == "workqueue_unfinished_work_seconds" && metric.GetLabel()[0].GetValue() == queue {
+				return metric.GetGauge().GetValue()
+			}
+		}
+	}
+	t.Fatalf("the queue %s has no gauge", queue)
+	return 0
+}
+
+func TestWorkersFollowTheWatchedNamespaces(t *testing.T) {
+	for namespaces, want := range map[int]int{0: 16, 1: 4, 2: 8, 100: 16} {
+		if got := newReconciler(untyped{}, Env{Namespaces: namespaces}, Options{}).opt.Concurrency; got != want {
+			t.Errorf("%d namespaces get %d workers, want %d", namespaces, got, want)
+		}
+	}
 }
 
 func TestWhatChangedDuringARestartGoesFirst(t *testing.T) {

@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,9 @@ const cacheDelay = 100 * time.Millisecond
 // reportTimeout is the report step's own timeout, so that a reconcile that timed out can still be
 // reported.
 const reportTimeout = 15 * time.Second
+
+// maxBusyNamespaces is how many namespaces can use all their workers at once, unless Options.Concurrency is set.
+const maxBusyNamespaces = 4
 
 // Reconciler implements reconcile.Reconciler for any Controller.
 type Reconciler struct {
@@ -83,9 +87,8 @@ func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
 	if opt.PerNamespace == 0 {
 		opt.PerNamespace = 4
 	}
-	if opt.Concurrency == 0 {
-		opt.Concurrency = 4 * opt.PerNamespace
-	}
+	busyNamespaces := min(cmp.Or(env.Namespaces, maxBusyNamespaces), maxBusyNamespaces)
+	opt.Concurrency = cmp.Or(opt.Concurrency, busyNamespaces*opt.PerNamespace)
 	if (opt.Report == Report{}) {
 		opt.Report = DefaultReport()
 	}

@@ -4,14 +4,12 @@ import (
 	"context"
 	"fmt"
 	"runtime/debug"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -20,13 +18,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/castellan-storage/castellan/internal/kube"
-)
-
-// Backoff for failed reconciles. controller-runtime's default grows to 16 minutes, which is too
-// long to wait once the cause is fixed.
-const (
-	backOffMin = 50 * time.Millisecond
-	backOffMax = time.Minute
 )
 
 // EnvOf creates the Env of a manager: cached client, uncached reader, events as
@@ -60,14 +51,6 @@ func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed fun
 		return fmt.Errorf("registering a controller of %T: it has no name", ctl.New())
 	}
 
-	build := ctrl.NewControllerManagedBy(mgr).Named(opt.Name).WithOptions(controller.Options{
-		MaxConcurrentReconciles: opt.Concurrency,
-		RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](backOffMin, backOffMax),
-		NewQueue: func(name string, backoff workqueue.TypedRateLimiter[reconcile.Request]) workqueue.TypedRateLimitingInterface[reconcile.Request] {
-			return newFairQueue(name, backoff, opt.PerNamespace, opt.PollGap)
-		},
-	})
-
 	if opt.IndexByName {
 		name := func(obj Object) []string { return []string{obj.GetName()} }
 		if err := mgr.GetFieldIndexer().IndexField(context.Background(), ctl.New(), metav1.ObjectNameField, name); err != nil {
@@ -79,6 +62,8 @@ func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed fun
 	if err != nil {
 		return fmt.Errorf("registering %s: %w", opt.Name, err)
 	}
+
+	build := NewBuilder(mgr, opt)
 	for _, watch := range watches {
 		if watch.Optional && !installed(watch.Object) {
 			continue

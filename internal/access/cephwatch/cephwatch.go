@@ -15,13 +15,13 @@ import (
 	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
@@ -122,9 +122,8 @@ func New(reader access.Reader) *Watcher {
 
 // Register adds the Watcher to a manager.
 func (w *Watcher) Register(mgr ctrl.Manager) error {
-	err := ctrl.NewControllerManagedBy(mgr).Named("ceph-watch").
+	err := kit.NewBuilder(mgr, kit.Options{Name: "ceph-watch", Concurrency: 16, PerNamespace: 16}).
 		For(&cephv1.CephCluster{}, builder.WithPredicates(access.When())).
-		WithOptions(controller.Options{MaxConcurrentReconciles: 16}).
 		Complete(w)
 	if err != nil {
 		return fmt.Errorf("watching Ceph: %w", err)
