@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"runtime/debug"
 	"syscall"
 
@@ -20,6 +21,9 @@ import (
 func main() {
 	// The operator starts this binary again for some connections to Ceph. In such a child process, this call does not return.
 	conn.ServeChild()
+
+	// Nothing serves a heap profile, whose records would take more than a megabyte.
+	runtime.MemProfileRate = 0
 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	// Restore default handling after the first signal, so that a second one kills the process.

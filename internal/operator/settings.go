@@ -54,12 +54,14 @@ func newOperatorSettings(mgr ctrl.Manager, namespace string) (*operatorSettings,
 		log: mgr.GetLogger().WithName("settings"),
 	}
 
+	opts := kube.CacheOptions(kube.CacheConfig{})
+	opts.HTTPClient = mgr.GetHTTPClient()
+	opts.Scheme = mgr.GetScheme()
+	opts.Mapper = mgr.GetRESTMapper()
+	opts.DefaultNamespaces = map[string]cache.Config{namespace: {FieldSelector: fields.OneTermEqualSelector("metadata.name", settings.ConfigMap)}}
+
 	var err error
-	reader.cache, err = cache.New(mgr.GetConfig(), cache.Options{
-		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(),
-		DefaultNamespaces: map[string]cache.Config{namespace: {FieldSelector: fields.OneTermEqualSelector("metadata.name", settings.ConfigMap)}},
-		DefaultTransform:  cache.TransformStripManagedFields(),
-	})
+	reader.cache, err = cache.New(mgr.GetConfig(), opts)
 	if err != nil {
 		return nil, fmt.Errorf("creating a cache of the operator's settings: %w", err)
 	}

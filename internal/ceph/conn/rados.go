@@ -71,6 +71,10 @@ func connectRados(cfg Config, noOpTimeout bool, hunt, timeout time.Duration) (ha
 		{"log_to_file", "false"},
 		{"log_to_stderr", "false"},
 		{"err_to_stderr", "false"},
+		// Nothing reads the log in memory either. These subsystems write to it at every tick.
+		{"log_max_recent", "1"},
+		{"debug_monc", "0/0"},
+		{"debug_auth", "0/0"},
 		// For mounts, which cannot set these later. The operator is not root, but must see every
 		// directory.
 		{"client_permissions", "false"},

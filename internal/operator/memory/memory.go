@@ -4,6 +4,7 @@ package memory
 import (
 	"fmt"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"strconv"
@@ -25,6 +26,10 @@ const (
 	// garbagePercent is GOGC. Most of the heap is the cache, which stays, so Go's default of 100 would keep as much
 	// garbage again. This takes a quarter less memory for about a fifth more CPU.
 	garbagePercent = 50
+	// smallGarbagePercent is GOGC until the live heap exceeds smallHeap, in bytes. The operator of a small cluster is
+	// nearly always idle, so the extra collections are few. They keep its start from leaving the heap full of holes.
+	smallGarbagePercent = 25
+	smallHeap           = 32 << 20
 	// warnPercent of the limit in use leaves so little room for garbage that the collector runs most of the time.
 	warnPercent = 70
 	// peakHold is how long a peak counts, so that the warning does not come and go with each reconcile.
@@ -32,6 +37,8 @@ const (
 	// limitStep is 256 MiB. A recommended limit is a multiple of it.
 	limitStep = 256 << 20
 )
+
+const liveHeapMetric = "/gc/heap/live:bytes"
 
 // Monitor compares the memory that the process needs with its limit.
 type Monitor struct {
@@ -54,9 +61,23 @@ func Start() *Monitor {
 		debug.SetMemoryLimit(limit / 100 * goPercent)
 	}
 	if limit > 0 && os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(garbagePercent)
+		debug.SetGCPercent(smallGarbagePercent)
+		awaitLargeHeap()
 	}
 	return &Monitor{limit: limit, inUse: inUse, now: time.Now}
+}
+
+// awaitLargeHeap checks the live heap after each garbage collection, and sets garbagePercent once it exceeds smallHeap.
+func awaitLargeHeap() {
+	live := []metrics.Sample{{Name: liveHeapMetric}}
+	metrics.Read(live)
+	if live[0].Value.Uint64() > smallHeap {
+		debug.SetGCPercent(garbagePercent)
+		return
+	}
+
+	// The next collection frees this object, and then runs its cleanup.
+	runtime.AddCleanup(new(*byte), func(struct{}) { awaitLargeHeap() }, struct{}{})
 }
 
 // Wanted returns the limit to set, in bytes, or 0 if the present one is enough.
@@ -96,7 +117,7 @@ func (m *Monitor) Warning() *cephv1.Problem {
 // its heap, which includes that of librados.
 func inUse() int64 {
 	samples := []metrics.Sample{
-		{Name: "/gc/heap/live:bytes"},
+		{Name: liveHeapMetric},
 		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/unused:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
 	}
 	metrics.Read(samples)

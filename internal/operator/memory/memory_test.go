@@ -3,6 +3,7 @@ package memory
 import (
 	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 	"strings"
 	"testing"
 	"time"
@@ -35,6 +36,12 @@ func TestWarningNamesTheLimitAndDoesNotFlap(t *testing.T) {
 	}
 }
 
+func gcPercent() uint64 {
+	sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
 func TestOnlyLiveMemoryCounts(t *testing.T) {
 	// Start changes these settings of the process. Each setter returns the previous value, and a limit of -1 only reads it.
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
@@ -48,12 +55,16 @@ func TestOnlyLiveMemoryCounts(t *testing.T) {
 	}
 
 	t.Setenv(LimitEnv, "400000000")
-	if m := Start(); m.Wanted() != 0 || debug.SetMemoryLimit(-1) != 320000000 || debug.SetGCPercent(100) != garbagePercent {
+	if m := Start(); m.Wanted() != 0 || debug.SetMemoryLimit(-1) != 320000000 || gcPercent() != smallGarbagePercent {
 		t.Errorf("Go's limit is %d and the warning is %q, want 80%% of the limit, GOGC set and no warning", debug.SetMemoryLimit(-1), m.Warning())
 	}
 
 	held := make([]byte, 300e6)
-	runtime.GC()
+	for deadline := time.Now().Add(time.Minute); gcPercent() != garbagePercent; runtime.GC() {
+		if time.Now().After(deadline) {
+			t.Fatalf("GOGC is %d with a large heap, want %d", gcPercent(), garbagePercent)
+		}
+	}
 	if Start().Wanted() == 0 {
 		t.Error("no warning at three quarters of the limit, want one")
 	}
