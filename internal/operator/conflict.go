@@ -12,7 +12,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -181,30 +180,27 @@ func (p *process) controllersAllowedToRun(
 		}
 	}
 
-	// The poll is not a runnable of the manager, which would start only after the caches have synced.
-	go func() {
-		err := wait.PollUntilContextCancel(ctx, conflictPollInterval, false, func(ctx context.Context) (bool, error) {
-			// Only existing refusals are checked again. A new one arises only if Rook runs, which restarts the manager anyway.
-			if len(refused.byNamespace) > 0 {
-				if now, err := p.unadoptable(ctx, watched); err == nil && !maps.Equal(now.byNamespace, refused.byNamespace) {
-					return true, nil
-				}
+	poll := onceOutdated(conflictPollInterval, changed, func(ctx context.Context) bool {
+		// Only existing refusals are checked again. A new one arises only if Rook runs, which restarts the manager anyway.
+		if len(refused.byNamespace) > 0 {
+			if now, err := p.unadoptable(ctx, watched); err == nil && !maps.Equal(now.byNamespace, refused.byNamespace) {
+				return true
 			}
-
-			if now, err := state.Read(ctx, p.live, p.operator.Namespace); err == nil && now != stamp {
-				return true, nil
-			}
-
-			now, err := p.conflict(ctx, watched, list)
-			if err != nil && ctx.Err() == nil {
-				p.log.Error(err, "looking for former operators")
-			}
-			return err == nil && now != conflict, nil
-		})
-		if err == nil {
-			changed()
 		}
-	}()
+
+		if now, err := state.Read(ctx, p.live, p.operator.Namespace); err == nil && now != stamp {
+			return true
+		}
+
+		now, err := p.conflict(ctx, watched, list)
+		if err != nil && ctx.Err() == nil {
+			p.log.Error(err, "looking for former operators")
+		}
+		return err == nil && now != conflict
+	})
+
+	// The manager would start the poll only after the caches have synced.
+	go func() { _ = poll(ctx) }() // it returns no error
 
 	// The conflict controllers also run if there is no conflict, to remove the condition.
 	for _, kind := range []string{"CephCluster", "Driver"} {

@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 )
@@ -74,16 +73,10 @@ func runnable(installed mapper, scheme *runtime.Scheme, list []entry) (run []ent
 
 // awaitKinds calls installed once any of the missing kinds exists.
 func awaitKinds(m mapper, missing []schema.GroupVersionKind, installed func()) manager.RunnableFunc {
-	return func(ctx context.Context) error {
-		err := wait.PollUntilContextCancel(ctx, crdPollInterval, false, func(context.Context) (bool, error) {
-			return slices.ContainsFunc(missing, func(gvk schema.GroupVersionKind) bool {
-				_, err := m.RESTMapping(gvk.GroupKind(), gvk.Version)
-				return err == nil // retry on API errors
-			}), nil
+	return onceOutdated(crdPollInterval, installed, func(context.Context) bool {
+		return slices.ContainsFunc(missing, func(gvk schema.GroupVersionKind) bool {
+			_, err := m.RESTMapping(gvk.GroupKind(), gvk.Version)
+			return err == nil
 		})
-		if err == nil {
-			installed()
-		}
-		return nil
-	}
+	})
 }

@@ -273,16 +273,7 @@ func (p *process) manage(ctx context.Context) error {
 		return err
 	}
 
-	// Some features depend on optional roles.
-	watched.servesTenants, err = servesTenants(ctx, p.live)
-	if err != nil {
-		return err
-	}
-	watched.retainsVolumes, err = retainsVolumes(ctx, p.live)
-	if err != nil {
-		return err
-	}
-	watched.taintsNodes, err = taintsNodes(ctx, p.live)
+	watched.optionalRoles, err = readOptionalRoles(ctx, p.live)
 	if err != nil {
 		return err
 	}
@@ -388,8 +379,6 @@ func (p *process) newManager(watched scope) (ctrl.Manager, error) {
 		// Let running reconciles finish their current effect.
 		GracefulShutdownTimeout: new(20 * time.Second),
 		Controller: config.Controller{
-			// Sync caches while waiting for the lease, for fast failover.
-			EnableWarmup: new(true),
 			// This is generous, because a timeout ends the process, and the next process would list everything again.
 			CacheSyncTimeout: 15 * time.Minute,
 			// Names are unique in the controller list, but a restarted manager reuses them.
@@ -416,6 +405,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, watched sc
 	if err != nil {
 		return err
 	}
+	env.Namespaces = len(watched.withCSI())
 	env.BeforeWrite = pods.AddPullSecrets(p.operator, env.Live)
 	if watched.servesTenants && len(watched.namespaces) > 0 {
 		env.Client = tenantClient{env.Client, env.Live, watched}
@@ -485,7 +475,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, watched sc
 			"hint", "set enableBucketClaims in the chart rook-ceph or apply bucket-claims.yaml from the release's manifests")
 		list, missing = withoutClaims(list, missing)
 	}
-	if err := mgr.Add(p.awaitOptionalRoles(watched, func() { restart(errScope) })); err != nil {
+	if err := mgr.Add(p.awaitOptionalRoles(watched.optionalRoles, func() { restart(errScope) })); err != nil {
 		return err
 	}
 

@@ -8,6 +8,8 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime/pprof"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -184,6 +186,7 @@ func TestOperator(t *testing.T) {
 	})
 
 	checkMetrics(t, c, ns, f.metrics.address)
+	checkGoroutines(t)
 
 	var leaseObject coordinationv1.Lease
 	key := types.NamespacedName{Namespace: ns, Name: leaseName}
@@ -218,6 +221,21 @@ func TestOperator(t *testing.T) {
 	})
 	if took := time.Since(began); took > 5*time.Second {
 		t.Errorf("taking the lease again took %s, want at most 5s", took)
+	}
+}
+
+// checkGoroutines counts the two kinds of goroutines that could grow with the number of controllers. Most controllers
+// have had no request, and so no workers. Each informer has one listener for all controllers.
+func checkGoroutines(t *testing.T) {
+	t.Helper()
+	var stacks strings.Builder
+	if err := pprof.Lookup("goroutine").WriteTo(&stacks, 2); err != nil {
+		t.Fatal(err)
+	}
+	for function, limit := range map[string]int{".processNextWorkItem(": 250, "(*processorListener).run(": 70} {
+		if n := strings.Count(stacks.String(), function); n == 0 || n > limit {
+			t.Errorf("%d goroutines are in %s, want 1 to %d", n, function, limit)
+		}
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -44,12 +43,7 @@ type scope struct {
 	// denied are the namespaces that are configured but not watched, for lack of permissions.
 	denied []string
 
-	// servesTenants is true if the tenantKinds are watched in all namespaces.
-	servesTenants bool
-	// retainsVolumes is true if the operator may watch and patch PersistentVolumes and PVCs, to retain deleted volumes.
-	retainsVolumes bool
-	// taintsNodes is true if the operator may set the out-of-service taint on Nodes.
-	taintsNodes bool
+	optionalRoles
 }
 
 // String lists the watched namespaces. Two scopes watch the same namespaces if their strings are equal.
@@ -100,57 +94,39 @@ func scopeOf(own string, data map[string]string, env func(string) string) scope 
 //
 // Watching all namespaces requires the permission to read Secrets cluster-wide. Without it, the scope is reduced to the
 // namespaces in use, and narrowed is true.
-func permittedScope(ctx context.Context, live client.Client, own string, want scope) (got scope, narrowed bool, err error) {
-	// may returns false if the check itself fails. It then sets the result err, which the caller sees at the end.
-	may := func(namespace, group, resource string) bool {
-		ok, failure := mayWatch(ctx, live, namespace, group, resource)
-		if failure != nil {
-			err = failure
+func permittedScope(ctx context.Context, live client.Client, own string, want scope) (got scope, narrowed bool, _ error) {
+	if len(want.namespaces) == 0 {
+		everywhere, err := mayWatch(ctx, live, metav1.NamespaceAll, corev1.Resource("secrets"))
+		if err != nil || everywhere {
+			return scope{}, false, err
 		}
-		return ok
-	}
 
-	narrowed = len(want.namespaces) == 0 && !may(metav1.NamespaceAll, corev1.GroupName, "secrets")
-	if narrowed && err == nil {
+		narrowed = true
 		want, err = namespacesInUse(ctx, live, own)
+		if err != nil {
+			return scope{}, false, err
+		}
 	}
 
 	for _, ns := range want.namespaces {
+		if ns == own {
+			got.namespaces = append(got.namespaces, ns)
+			continue
+		}
+
+		rights, err := rightsIn(ctx, live, ns)
 		switch {
-		case ns == own:
+		case err != nil:
+			return scope{}, false, err
+		case rights.cluster:
 			got.namespaces = append(got.namespaces, ns)
-		case !may(ns, csiv1.SchemeGroupVersion.Group, "clientprofiles") || !may(ns, "apps", "daemonsets"):
-			// The operator has no Role here. Drivers and CephClusters would not show that, because it may list them cluster-wide.
-			got.denied = append(got.denied, ns)
-		case may(ns, corev1.GroupName, "secrets") && may(ns, cephv1.SchemeGroupVersion.Group, "cephblockpools"):
-			got.namespaces = append(got.namespaces, ns)
-		default:
-			// The operator has the permissions for CSI drivers, but not those for a Ceph cluster.
+		case rights.drivers:
 			got.csiOnly = append(got.csiOnly, ns)
+		default:
+			got.denied = append(got.denied, ns)
 		}
 	}
-	return got, narrowed, err
-}
-
-// mayWatch reports whether the operator may list and watch a resource in a namespace, or in all for "".
-func mayWatch(ctx context.Context, c client.Client, namespace, group, resource string) (bool, error) {
-	return mayAll(ctx, c, namespace, group, resource, "list", "watch")
-}
-
-// mayAll reports whether the operator may use all of the verbs on a resource in a namespace, or in all namespaces for "".
-func mayAll(ctx context.Context, c client.Client, namespace, group, resource string, verbs ...string) (bool, error) {
-	for _, verb := range verbs {
-		review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
-			ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: namespace, Verb: verb, Group: group, Resource: resource},
-		}}
-		if err := c.Create(ctx, review); err != nil {
-			return false, fmt.Errorf("checking the operator's permissions: %w", err)
-		}
-		if !review.Status.Allowed {
-			return false, nil
-		}
-	}
-	return true, nil
+	return got, narrowed, nil
 }
 
 // namespacesInUse returns the given namespaces and those with a CephCluster or a Driver, as far as the operator

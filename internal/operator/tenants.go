@@ -1,21 +1,16 @@
 package operator
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
@@ -27,49 +22,6 @@ import (
 // role in deploy/bucket-claims.yaml, they are watched in all namespaces, whatever the scope.
 func tenantKinds() []client.Object {
 	return []client.Object{&bucketv1alpha1.ObjectBucketClaim{}, &cephv1.CephObjectStoreUser{}, &cephv1.CephBucketTopic{}, &cephv1.CephBucketNotification{}}
-}
-
-// optionalRolePollInterval is how often to check whether an optional role has been granted or revoked.
-const optionalRolePollInterval = 30 * time.Second
-
-// servesTenants reports whether the operator may watch tenantKinds in all namespaces.
-func servesTenants(ctx context.Context, live client.Client) (bool, error) {
-	for _, obj := range append(tenantKinds(), &bucketv1alpha1.ObjectBucket{}) {
-		gvk, err := live.GroupVersionKindFor(obj)
-		if err != nil {
-			return false, err
-		}
-		allowed, err := mayWatch(ctx, live, "", gvk.Group, strings.ToLower(gvk.Kind)+"s")
-		if err != nil {
-			return false, err
-		}
-		if !allowed {
-			return false, nil
-		}
-	}
-	return true, nil
-}
-
-// taintsNodes reports whether the operator has the optional role in deploy/node-fencing.yaml.
-func taintsNodes(ctx context.Context, c client.Client) (bool, error) {
-	return mayAll(ctx, c, "", "", "nodes", "patch")
-}
-
-// awaitOptionalRoles returns a runnable that calls changed once an optional role has been granted or revoked since watched was determined.
-func (p *process) awaitOptionalRoles(watched scope, changed func()) manager.RunnableFunc {
-	return func(ctx context.Context) error {
-		err := wait.PollUntilContextCancel(ctx, optionalRolePollInterval, false, func(ctx context.Context) (bool, error) {
-			tenants, tenantErr := servesTenants(ctx, p.live)
-			volumes, volumeErr := retainsVolumes(ctx, p.live)
-			taints, taintErr := taintsNodes(ctx, p.live)
-			differs := tenants != watched.servesTenants || volumes != watched.retainsVolumes || taints != watched.taintsNodes
-			return differs && cmp.Or(tenantErr, volumeErr, taintErr) == nil, nil // retry on API errors
-		})
-		if err == nil {
-			changed()
-		}
-		return nil
-	}
 }
 
 // cacheTenants extends a cache to the tenantKinds of all namespaces.

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -33,17 +34,23 @@ const (
 // each message only once.
 func (p *process) reportUnserved(watched scope, desired func() *scope) manager.RunnableFunc {
 	return func(ctx context.Context) error {
+		// The API server leaves out the watched namespaces, so that the reply is usually empty.
+		var elsewhere []fields.Selector
+		for _, namespace := range watched.namespaces {
+			elsewhere = append(elsewhere, fields.OneTermNotEqualSelector("metadata.namespace", namespace))
+		}
+
 		reported := map[types.UID]string{}
 		wait.UntilWithContext(ctx, func(ctx context.Context) {
 			var list cephv1.CephClusterList
-			if err := p.live.List(ctx, &list); err != nil {
+			if err := p.live.List(ctx, &list, client.MatchingFieldsSelector{Selector: fields.AndSelectors(elsewhere...)}); err != nil {
 				return // the operator may be limited to its own namespace
 			}
 
 			for i := range list.Items {
 				cl := &list.Items[i]
 				message := whyUnserved(p.operator.Namespace, cl.Namespace, *desired()).String()
-				if slices.Contains(watched.namespaces, cl.Namespace) || !unclaimed(cl) || reported[cl.UID] == message {
+				if !unclaimed(cl) || reported[cl.UID] == message {
 					continue
 				}
 				// If the write is forbidden, the log is the only place for the message.

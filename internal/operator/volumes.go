@@ -20,16 +20,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// retainsVolumes reports whether the operator has the optional role in deploy/undelete.yaml.
-func retainsVolumes(ctx context.Context, c client.Client) (bool, error) {
-	for _, resource := range []string{"persistentvolumes", "persistentvolumeclaims"} {
-		if ok, err := mayAll(ctx, c, "", "", resource, "patch", "get", "list", "watch"); !ok {
-			return false, err
-		}
-	}
-	return true, nil
-}
-
 // cachePVCs adds a cache of the PVCs of all namespaces to a manager.
 func cachePVCs(mgr manager.Manager) (none retention.PVCs, _ error) {
 	opts := kube.CacheOptions(kube.CacheConfig{Strip: retention.StripPVC})
