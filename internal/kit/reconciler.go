@@ -43,6 +43,9 @@ const cacheDelay = 100 * time.Millisecond
 // reported.
 const reportTimeout = 15 * time.Second
 
+// maxBusyNamespaces is how many namespaces can use all their workers at once, unless Options.Concurrency is set.
+const maxBusyNamespaces = 4
+
 // Reconciler implements reconcile.Reconciler for any Controller.
 type Reconciler struct {
 	ctl untyped
@@ -74,7 +77,8 @@ func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
 
 	opt.Timeout = cmp.Or(opt.Timeout, 2*time.Minute)
 	opt.PerNamespace = cmp.Or(opt.PerNamespace, 4)
-	opt.Concurrency = cmp.Or(opt.Concurrency, 4*opt.PerNamespace)
+	busyNamespaces := min(cmp.Or(env.Namespaces, maxBusyNamespaces), maxBusyNamespaces)
+	opt.Concurrency = cmp.Or(opt.Concurrency, busyNamespaces*opt.PerNamespace)
 	opt.Report = cmp.Or(opt.Report, DefaultReport())
 	if opt.Report.None {
 		opt.Report.Shared = true
