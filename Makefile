@@ -122,7 +122,7 @@ test-upgrade: ## upgrade from the commit FROM (the first release) under writes, 
 	@CASTELLAN_E2E_PREVIOUS=$(FROM) $(MAKE) -s qualify RERUN=1 TESTS=$(UPGRADE_TEST_$(INSTALL))
 
 .PHONY: test-switch
-test-switch: ## migrate from a real Rook, operate the cluster and go back (ROOK_IMAGE, CSI_OPERATOR_IMAGE, ROOK_CHARTS, CSI_IMAGE, KEEP=1)
+test-switch: ## migrate from a real Rook, operate the cluster and go back (ROOK_IMAGE, CSI_OPERATOR_IMAGE, ROOK_CHARTS, CSI_IMAGE, COMPARE=1, KEEP=1)
 	@hack/test-switch $(TOOLS)/gotestsum
 
 .PHONY: demo-dr

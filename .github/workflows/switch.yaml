@@ -11,7 +11,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        rook: ["1.19", "1.20", "1.21"]
+        rook: ["1.17", "1.19", "1.20", "1.21"]
     uses: ./.github/workflows/run.yaml
     with:
       name: rook-${{ matrix.rook }}

@@ -26,13 +26,25 @@ import (
 // operatorProgram identifies the process of an operator.
 type operatorProgram struct{ name, selector, program string }
 
-var (
-	rookPrograms = []operatorProgram{
-		{"rook", "app=rook-ceph-operator", "rook"},
-		{"ceph-csi-operator", "control-plane", "manager"},
+// measureRook prints its figures under a name, because it runs twice.
+func (s *rookSwitch) measureRook(t *testing.T, name string) {
+	programs := []operatorProgram{{"rook", "app=rook-ceph-operator", "rook"}}
+	if !s.release.runsCSIPods() {
+		programs = append(programs, operatorProgram{"ceph-csi-operator", "control-plane", "manager"})
 	}
-	castellanPrograms = []operatorProgram{{"castellan", "app=rook-ceph-operator", "castellan"}}
-)
+	s.measureOperators(t, "switch/"+name, programs, s.untilRookHasFinished)
+}
+
+// measureCastellan also deletes measuredPool before and after, so that each measurement has the same pools.
+func (s *rookSwitch) measureCastellan(t *testing.T) {
+	deletePool := func() {
+		s.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "cephblockpool", measuredPool, "--ignore-not-found", "--timeout="+stepTimeout.String())
+	}
+
+	deletePool()
+	s.measureOperators(t, "switch/castellan", []operatorProgram{{"castellan", "app=rook-ceph-operator", "castellan"}}, s.untilSettled)
+	deletePool()
+}
 
 // processes returns the process of each program.
 func (s *rookSwitch) processes(t *testing.T, programs []operatorProgram) (all []process) {
@@ -55,8 +67,8 @@ func (s *rookSwitch) processes(t *testing.T, programs []operatorProgram) (all []
 const (
 	// measuredAge is how old the pods are when a measurement begins. It leaves either operator time to finish its work.
 	measuredAge = 4 * time.Minute
-	// idleTime is how long an idle cluster is measured.
-	idleTime = 5 * time.Minute
+	// idleTime is how long an idle cluster is measured. It is a multiple of the periods of Rook's checks, 45 and 60 seconds.
+	idleTime = 3 * time.Minute
 	// measuredPool is the pool that each operator creates before it is measured.
 	measuredPool = "measured"
 )
@@ -66,13 +78,8 @@ const (
 //
 // A process's memory depends on its age and on what it has done. Each measurement therefore restarts all pods,
 // gives them the same work, and begins at the same age.
-func (s *rookSwitch) measureOperators(t *testing.T, programs []operatorProgram, untilDone func(*testing.T)) {
-	name := "switch/" + programs[0].name
-
-	// The other operator's pool would be one more to look after.
+func (s *rookSwitch) measureOperators(t *testing.T, name string, programs []operatorProgram, untilDone func(*testing.T)) {
 	s.stopWriters(t)
-	s.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "cephblockpool", measuredPool, "--ignore-not-found", "--timeout="+stepTimeout.String())
-
 	started := s.restartAllPods(t)
 	untilDone(t)
 	s.measurePool(t, name, programs)
@@ -87,8 +94,8 @@ func (s *rookSwitch) measureOperators(t *testing.T, programs []operatorProgram, 
 	s.measureNamespace(t, name)
 	idle := s.processes(t, programs)
 	for i, p := range programs {
-		measured(t, "switch/"+p.name+"/idle/cpu-in-five-minutes", cpuBetween(t, begun[i], idle[i]))
-		memory(t, "switch/"+p.name+"/idle", idle[i])
+		measured(t, name+"/idle/"+p.name+"/cpu", cpuBetween(t, begun[i], idle[i])+" in "+idleTime.String())
+		memory(t, name+"/idle/"+p.name, idle[i])
 	}
 }
 
@@ -176,6 +183,7 @@ func (s *rookSwitch) measureNamespace(t *testing.T, name string) {
 		daemonCPU := use.daemon.cpu - earlier.daemon.cpu
 		if use.daemon.pid != 0 {
 			add("daemons", daemonCPU, use.daemon.anon)
+			add("daemons/"+use.pod.Labels["app"], daemonCPU, use.daemon.anon)
 		}
 		for _, group := range []string{"everything-else", "everything-else/" + use.kind()} {
 			add(group, max(use.cpu-earlier.cpu-daemonCPU, 0), max(use.memory-use.daemon.anon, 0))
@@ -185,7 +193,7 @@ func (s *rookSwitch) measureNamespace(t *testing.T, name string) {
 	measured(t, name+"/namespace", fmt.Sprintf("%d pods and %d containers, which request %s CPU and %s", len(pods), len(after), &cpuRequests, mebibytes(memoryRequests.Value())))
 	for _, group := range slices.Sorted(maps.Keys(totals)) {
 		sum := totals[group]
-		measured(t, name+"/namespace/"+group, fmt.Sprintf("%.1fs and %s in %d containers", sum.cpu.Seconds(), mebibytes(sum.memory), sum.containers))
+		measured(t, name+"/namespace/"+group, fmt.Sprintf("%.1fs in %v and %s, in %d containers", sum.cpu.Seconds(), idleTime, mebibytes(sum.memory), sum.containers))
 	}
 }
 

@@ -34,34 +34,56 @@ const (
 	envCSIOperatorImage = "CASTELLAN_E2E_CSI_OPERATOR_IMAGE"
 	// envRookCharts is a directory with Rook's packaged charts.
 	envRookCharts = "CASTELLAN_E2E_ROOK_CHARTS"
+	// envRookRelease is Rook's minor version, such as 17.
+	envRookRelease = "CASTELLAN_E2E_ROOK_RELEASE"
+	// envCompare, if set, adds the steps that measure both operators.
+	envCompare = "CASTELLAN_E2E_COMPARE"
 )
+
+// rookRelease is the minor version of a Rook 1.x.
+type rookRelease int
+
+// runsCSIPods reports whether Rook runs the CSI pods itself, without ceph-csi-operator.
+func (r rookRelease) runsCSIPods() bool { return r < 18 }
+
+// hasDriversChart reports whether the chart ceph-csi-drivers configures the drivers, instead of the operator's chart.
+func (r rookRelease) hasDriversChart() bool { return r >= 20 }
+
+// isOfReefEra reports whether the release's users had Ceph 18 and Helm 3, and named Ceph's image in cephClusterSpec.
+func (r rookRelease) isOfReefEra() bool { return r < 19 }
 
 // The images that the test adds to the nodes.
 const (
 	rookImage        = "localhost/rook:other"
 	csiOperatorImage = "localhost/ceph-csi-operator:other"
-	// cephImageForRook and resizerForRook are the lab's own, with a layer from testdata/switch.
-	cephImageForRook = "localhost/ceph:for-rook"
-	resizerForRook   = "localhost/csi-resizer:for-rook"
+	// These are the lab's own, with a layer from testdata/switch.
+	cephImageForRook   = "localhost/ceph:for-rook"
+	provisionerForRook = "localhost/csi-provisioner:for-rook"
+	resizerForRook     = "localhost/csi-resizer:for-rook"
 )
 
-// rookChart returns the package of one of Rook's charts, or "" if the release does not have it.
+// rookChart returns the package of one of Rook's charts.
 func rookChart(t *testing.T, chart string) string {
 	t.Helper()
 	packages, err := filepath.Glob(filepath.Join(os.Getenv(envRookCharts), chart+"-[v0-9]*.tgz"))
 	noError(t, err)
-	if len(packages) > 1 {
+	if len(packages) != 1 {
 		t.Fatalf("found the packages %v, want one of the chart %s", packages, chart)
 	}
-	return strings.Join(packages, "")
+	return packages[0]
 }
 
 // loadRook gives the ordinary nodes the images that only Rook needs. The lab's cache stays as it is.
 func (s *rookSwitch) loadRook(t *testing.T) {
 	paths, err := build.Lookup("images", "containerd")
 	noError(t, err)
-	layouts := []*image.Layout{adaptedImages(t, paths.Images)}
-	for name, variable := range map[string]string{rookImage: envRookImage, csiOperatorImage: envCSIOperatorImage} {
+	layouts := []*image.Layout{s.adaptedImages(t, paths.Images)}
+
+	fetched := map[string]string{rookImage: envRookImage}
+	if !s.release.runsCSIPods() {
+		fetched[csiOperatorImage] = envCSIOperatorImage
+	}
+	for name, variable := range fetched {
 		dir := t.TempDir()
 		noError(t, image.Fetch(t.Context(), os.Getenv(variable), dir, name))
 		layout, err := image.OpenLayout(dir)
@@ -85,8 +107,8 @@ func (s *rookSwitch) loadRook(t *testing.T) {
 	}
 }
 
-// adaptedImages returns a layout with cephImageForRook and resizerForRook.
-func adaptedImages(t *testing.T, images string) *image.Layout {
+// adaptedImages returns a layout with cephImageForRook, provisionerForRook and resizerForRook.
+func (s *rookSwitch) adaptedImages(t *testing.T, images string) *image.Layout {
 	t.Helper()
 	own, err := image.OpenLayout(images)
 	noError(t, err)
@@ -95,13 +117,33 @@ func adaptedImages(t *testing.T, images string) *image.Layout {
 
 	layer := upstreamUserLayer(t)
 	terminal{dir: layer}.run(t, "source "+inRepository(t, "lab/e2e/testdata/switch/ceph-layer.sh"))
-	_, err = adapted.AddOnTop(cephImageForRook, own, build.ImageCeph, image.Config{}, []image.Add{{Source: layer, Destination: "/", Keep: true}})
+	cephLayout, cephImage := own, build.ImageCeph
+	if s.release.isOfReefEra() {
+		cephLayout, cephImage = loadReef(t), build.ImageReef
+		// As in the upstream image. The probe that these releases give an MDS needs it.
+		terminal{dir: layer}.run(t, "mkdir -p usr/bin", "ln -s bash usr/bin/sh")
+	}
+	_, err = adapted.AddOnTop(cephImageForRook, cephLayout, cephImage, image.Config{}, []image.Add{{Source: layer, Destination: "/", Keep: true}})
 	noError(t, err)
 
-	wrapper := image.Add{Source: "testdata/switch/resizer.sh", Destination: "/resizer.sh"}
-	_, err = adapted.AddOnTop(resizerForRook, own, "localhost/csi-resizer:lab", image.Config{Entrypoint: []string{wrapper.Destination}}, []image.Add{wrapper})
-	noError(t, err)
+	wrapper := image.Add{Source: "testdata/switch/sidecar.sh", Destination: "/sidecar.sh"}
+	for name, program := range map[string]string{provisionerForRook: "csi-provisioner", resizerForRook: "csi-resizer"} {
+		config := image.Config{Entrypoint: []string{wrapper.Destination, "/" + program}}
+		_, err = adapted.AddOnTop(name, own, "localhost/"+program+":lab", config, []image.Add{wrapper})
+		noError(t, err)
+	}
 	return adapted
+}
+
+// loadReef gives the running nodes the image of Ceph 18, and returns its layout.
+func loadReef(t *testing.T) *image.Layout {
+	t.Helper()
+	noError(t, load.Reef(t.Context()))
+	paths, err := build.Lookup(build.PartsReef()...)
+	noError(t, err)
+	layout, err := image.OpenLayout(paths.ReefImage)
+	noError(t, err)
+	return layout
 }
 
 // nameImages gives the nodes' images the names that a chart uses, because the nodes cannot pull. So no values have to
@@ -114,8 +156,8 @@ func (s *rookSwitch) nameImages(t *testing.T, chart string) {
 	}
 	nodePlugin := map[string]string{"cephcsi": plugin, "csi-node-driver-registrar": "localhost/csi-node-driver-registrar:lab"}
 	others := map[string]string{
-		"ceph": rookImage, "ceph-csi-operator": csiOperatorImage, "csi-resizer": resizerForRook,
-		"csi-attacher": "localhost/csi-attacher:lab", "csi-provisioner": "localhost/csi-provisioner:lab", "csi-snapshotter": "localhost/csi-snapshotter:lab",
+		"ceph": rookImage, "ceph-csi-operator": csiOperatorImage, "csi-provisioner": provisionerForRook, "csi-resizer": resizerForRook,
+		"csi-attacher": "localhost/csi-attacher:lab", "csi-snapshotter": "localhost/csi-snapshotter:lab",
 	}
 
 	const tag = "/opt/k8s/ctr --namespace " + image.Namespace + " images tag --local --force %s %s\n"
@@ -152,7 +194,7 @@ func (s *rookSwitch) installRook(t *testing.T) {
 	// Until Rook 1.19, the operator's chart configures the drivers. ceph-csi's node plugins run only on the kernel node.
 	operator := []string{"allowLoopDevices: true"}
 	drivers := []string{switchValues(t, ceph.DriversChart)}
-	hasDriversChart := rookChart(t, ceph.DriversChart) != ""
+	hasDriversChart := s.release.hasDriversChart()
 	if !hasDriversChart {
 		operator = append(operator, "csi: {provisionerReplicas: 1}")
 	}
@@ -186,18 +228,34 @@ func (s *rookSwitch) cephValues(t *testing.T) string {
 		name = build.ImageCeph
 	}
 	repository, tag, _ := strings.Cut(name, ":")
+	values := fmt.Sprintf("cephImage: {repository: %s, tag: %q}\n", repository, tag)
+	if s.release.isOfReefEra() {
+		values = fmt.Sprintf("cephClusterSpec: {cephVersion: {image: %q}}\n", name)
+	}
 
 	conf, err := s.ceph.ConfigOverride()
 	noError(t, err)
-	values, err := yaml.Marshal(map[string]any{"cephImage": map[string]string{"repository": repository, "tag": tag}, "configOverride": conf})
+	// Debian's Ceph 18 cannot load this module, and reports a crash at each start of a mgr.
+	conf = strings.Replace(conf, "mgr_disabled_modules = ", "mgr_disabled_modules = restful ", 1)
+	override, err := yaml.Marshal(map[string]string{"configOverride": conf})
 	noError(t, err)
-	return string(values)
+	return values + string(override)
 }
 
 func (s *rookSwitch) installRookChart(t *testing.T, chart string, values ...string) {
 	t.Helper()
-	s.write(t, "values.yaml", strings.Join(values, "\n---\n"))
-	s.follow(t, "helm -n rook-ceph upgrade --install --create-namespace --force-conflicts --hide-notes -f values.yaml "+chart+" "+rookChart(t, chart))
+	command := "helm upgrade --force-conflicts"
+	if s.release.isOfReefEra() {
+		command = "HELM_VERSION=3.19.0 helm upgrade"
+	}
+	command += " -n rook-ceph --install --create-namespace --hide-notes " + chart + " " + rookChart(t, chart)
+
+	for i, text := range values {
+		file := fmt.Sprintf("values-%d.yaml", i)
+		s.write(t, file, text)
+		command += " -f " + file
+	}
+	s.follow(t, command)
 }
 
 // untilRookHasFinished waits until Rook has reconciled the CephCluster, and everything has settled. Rook's status

@@ -10,10 +10,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -41,16 +43,26 @@ const (
 		"rook-ceph.rbd.csi.ceph.com-ctrlplugin,rook-ceph.cephfs.csi.ceph.com-ctrlplugin)"
 )
 
+// rooksCSIPods selects the CSI pods that Rook runs itself.
+const rooksCSIPods = "app in (csi-rbdplugin,csi-cephfsplugin,csi-rbdplugin-provisioner,csi-cephfsplugin-provisioner)"
+
 var switchNodes = []string{"node1", "node2", "node3"}
 
 // rookSwitch is a cluster that a real Rook has created.
 type rookSwitch struct {
 	*cluster
 	// sh works in a directory of the lab, so that a later run finds the guide's files and the steps that have passed.
-	sh terminal
+	sh      terminal
+	release rookRelease
 }
 
-// TestSwitchFromRook follows the migration guide from a real Rook 1.19 or newer, operates the cluster, and goes back, under
+// switchStep is a subtest of TestSwitchFromRook.
+type switchStep struct {
+	name string
+	run  func(*testing.T)
+}
+
+// TestSwitchFromRook follows the migration guide from a real Rook 1.17 or newer, operates the cluster, and goes back, under
 // checksummed writes. make test-switch runs it. In a lab that was kept, it resumes at the step that has failed.
 func TestSwitchFromRook(t *testing.T) {
 	if os.Getenv(envRookImage) == "" {
@@ -58,13 +70,10 @@ func TestSwitchFromRook(t *testing.T) {
 	}
 	s := startSwitch(t)
 
-	for _, step := range []struct {
-		name string
-		run  func(*testing.T)
-	}{
+	steps := []switchStep{
 		{"load Rook", s.loadRook},
 		{"install Rook", s.installRook},
-		{"measure Rook", func(t *testing.T) { s.measureOperators(t, rookPrograms, s.untilRookHasFinished) }},
+		{"measure Rook", func(t *testing.T) { s.measureRook(t, "rook") }},
 		{"check", s.check},
 		{"replace the operator", s.replaceOperator},
 		{"finish", s.finish},
@@ -72,11 +81,18 @@ func TestSwitchFromRook(t *testing.T) {
 		{"replace a disk", s.replaceDisk},
 		{"verify", s.verifyClasses},
 		{"replace Rook's pods", s.replaceRooksPods},
-		{"measure Castellan", func(t *testing.T) { s.measureOperators(t, castellanPrograms, s.untilSettled) }},
+		{"measure Castellan", s.measureCastellan},
 		{"go back", s.goBack},
 		{"Rook takes over", s.untilRookIsBack},
 		{"all writes are intact", s.verifyWrites},
-	} {
+		// With this, each operator is measured once before and once after the other.
+		{"measure Rook again", func(t *testing.T) { s.measureRook(t, "rook-again") }},
+	}
+	if os.Getenv(envCompare) == "" {
+		steps = slices.DeleteFunc(steps, func(step switchStep) bool { return strings.HasPrefix(step.name, "measure ") })
+	}
+
+	for _, step := range steps {
 		passed := "passed " + step.name
 		ok := t.Run(step.name, func(t *testing.T) {
 			if _, err := os.Stat(filepath.Join(s.sh.dir, passed)); err == nil {
@@ -94,13 +110,16 @@ func TestSwitchFromRook(t *testing.T) {
 
 func startSwitch(t *testing.T) *rookSwitch {
 	t.Helper()
+	release, err := strconv.Atoi(os.Getenv(envRookRelease))
+	noError(t, err)
+
 	// Unlike start, this also reaches the nodes of a lab that was kept.
-	_, _, err := load.Image(t.Context(), ceph.OperatorImage, build.BaseCluster, ceph.OperatorConfig(), binaries(t), build.Options{NoInstall: true})
+	_, _, err = load.Image(t.Context(), ceph.OperatorImage, build.BaseCluster, ceph.OperatorConfig(), binaries(t), build.Options{NoInstall: true})
 	noError(t, err)
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))
 	c := start(t, "switch", len(switchNodes))
 
-	s := &rookSwitch{cluster: c, sh: c.terminal(t)}
+	s := &rookSwitch{cluster: c, sh: c.terminal(t), release: rookRelease(release)}
 	s.sh.dir = filepath.Join(c.lab.Dir, "switch")
 	s.sh.env = append(s.sh.env, "IMAGE="+ceph.OperatorImage)
 	noError(t, os.MkdirAll(s.sh.dir, 0o700))
@@ -136,23 +155,52 @@ func (s *rookSwitch) check(t *testing.T) {
 	s.sh.run(t, "helm -n rook-ceph get metadata rook-ceph -o json | jq .revision > revision")
 }
 
-// replaceOperator expects no pod of Ceph or of the drivers to restart.
+// replaceOperator expects no pod of Ceph to restart. The pods of the drivers stay too, unless Rook has run them itself.
 func (s *rookSwitch) replaceOperator(t *testing.T) {
 	s.nameImages(t, inRepository(t, "deploy/charts/"+ceph.OperatorChart))
 	s.startWriters(t)
-	daemons, drivers := s.containers(t, cephDaemons), s.containers(t, csiPods)
+	commands := guide.Migration.Section(t, "With Helm")
+	daemons := s.containers(t, cephDaemons)
 
+	if s.release.runsCSIPods() {
+		s.runSwitch(t, slices.DeleteFunc(commands, func(c string) bool { return strings.Contains(c, "ceph-csi-controller-manager") }))
+		s.expectTakeover(t)
+	} else {
+		drivers := s.containers(t, csiPods)
+		s.runSwitch(t, commands)
+		s.expectNoRestart(t, csiPods, drivers)
+	}
+	s.expectNoRestart(t, cephDaemons, daemons)
+}
+
+// runSwitch runs the commands that replace the operator, while old volumes are written and new ones are created.
+func (s *rookSwitch) runSwitch(t *testing.T, commands []string) {
+	t.Helper()
 	s.measurePauses(t, "replace-operator", true, func() {
 		begun := time.Now()
-		s.follow(t, guide.Migration.Section(t, "With Helm")...)
+		s.follow(t, commands...)
 		s.follow(t, guide.Migration.Section(t, "3. Verify")...)
 		measured(t, "switch/replace-operator/commands", time.Since(begun))
+		s.follow(t, "kubectl -n rook-ceph wait drivers.csi.ceph.io --all --for=condition=Ready --timeout=5m")
 		s.untilSettled(t)
 	})
-
-	s.expectNoRestart(t, cephDaemons, daemons)
-	s.expectNoRestart(t, csiPods, drivers)
 	s.checkWriters(t, "replace-operator")
+}
+
+// expectTakeover expects Rook's CSI pods to be gone. The new ones must unmount what those have mounted, and serve every class
+// with Rook's ServiceAccounts and Secrets.
+func (s *rookSwitch) expectTakeover(t *testing.T) {
+	t.Helper()
+	s.expectNoPods(t, rooksCSIPods)
+	s.verifyWrites(t)
+	s.verifyClasses(t)
+}
+
+func (s *rookSwitch) expectNoPods(t *testing.T, selector string) {
+	t.Helper()
+	if left := s.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pods", "--selector="+selector, "-o", "name"); left != "" {
+		t.Errorf("want no pod with %s, got:\n%s", selector, left)
+	}
 }
 
 // finish makes the installation an ordinary one. That restarts the drivers and the mons, but no other daemon.
@@ -217,17 +265,40 @@ func (s *rookSwitch) verifyClasses(t *testing.T) {
 // goBack runs the guide's commands. A step of its own waits for Rook, because they cannot be repeated once Rook runs.
 func (s *rookSwitch) goBack(t *testing.T) {
 	s.beforePluginsRestart(t)
+	if s.release.runsCSIPods() {
+		s.follow(t, guide.Adoption.Command(t, "uninstall ceph-csi-drivers"))
+	}
 	s.follow(t, guide.Adoption.Section(t, "Back to Rook's chart", "$REVISION", "$(cat revision)")...)
 }
 
 // untilRookIsBack expects old and new volumes to work under Rook. Until Rook has finished, the node plugins can restart at any time.
 func (s *rookSwitch) untilRookIsBack(t *testing.T) {
 	s.untilRookHasFinished(t)
+	s.untilNoPodIsCastellans(t)
+	if s.release.runsCSIPods() {
+		s.expectNoPods(t, csiPods)
+	}
+
 	s.startWriters(t)
 	s.checkWriters(t, "go-back")
 
 	_, err := s.timeVolume(t.Context(), true)
 	noError(t, err)
+}
+
+// untilNoPodIsCastellans waits until Rook has given every daemon its own pod again. The toolbox belongs to the cluster's chart.
+func (s *rookSwitch) untilNoPodIsCastellans(t *testing.T) {
+	t.Helper()
+	isCastellans := func(c corev1.Container) bool { return c.Image == ceph.OperatorImage }
+	testlab.Until(t, rolloutTimeout, "no pod is Castellan's", func(ctx context.Context) error {
+		deployments, err := s.deployments(ctx)
+		maps.DeleteFunc(deployments, func(name string, d appsv1.Deployment) bool {
+			pod := d.Spec.Template.Spec
+			return name == "rook-ceph-tools" || !slices.ContainsFunc(slices.Concat(pod.InitContainers, pod.Containers), isCastellans)
+		})
+		return errors.Join(err, unless(len(deployments) == 0, "these are: %v", slices.Sorted(maps.Keys(deployments))))
+	})
+	s.untilSettled(t)
 }
 
 // containers returns the container IDs of the pods that a selector matches, by the pod's name.
@@ -299,12 +370,18 @@ func (s *rookSwitch) workloadsComplete(ctx context.Context) error {
 	return s.nodePluginsComplete(ctx)
 }
 
+// nodePluginsComplete holds for Rook's own DaemonSets and for those of Drivers.
 func (s *rookSwitch) nodePluginsComplete(ctx context.Context) error {
-	for _, driver := range []string{"rbd", "cephfs"} {
-		d, err := s.lab.Kube().AppsV1().DaemonSets(ceph.Namespace).Get(ctx, "rook-ceph."+driver+".csi.ceph.com-nodeplugin", metav1.GetOptions{})
-		if err != nil {
-			return err
-		}
+	list, err := s.lab.Kube().AppsV1().DaemonSets(ceph.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	plugins := slices.DeleteFunc(list.Items, func(d appsv1.DaemonSet) bool { return !strings.HasSuffix(d.Name, "plugin") })
+	if len(plugins) != 2 {
+		return fmt.Errorf("%d DaemonSets run node plugins, want one for RBD and one for CephFS", len(plugins))
+	}
+
+	for _, d := range plugins {
 		want := d.Status.DesiredNumberScheduled
 		if st := d.Status; st.ObservedGeneration < d.Generation || st.UpdatedNumberScheduled != want || st.NumberAvailable != want {
 			return fmt.Errorf("the DaemonSet %s has %d updated and %d available pods, want %d", d.Name, st.UpdatedNumberScheduled, st.NumberAvailable, want)

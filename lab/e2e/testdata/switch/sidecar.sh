@@ -1,7 +1,11 @@
 #!/bin/sh
-# Runs the lab's csi-resizer without a feature gate that it no longer knows, and that ceph-csi-operator sets.
+# Usage: sidecar.sh PROGRAM ARG...
+# Runs one of the lab's CSI sidecars without the feature gates that Rook or ceph-csi-operator sets, and that it no longer knows.
 for arg; do
 	shift
-	[ "$arg" = --feature-gates=RecoverVolumeExpansionFailure=true ] || set -- "$@" "$arg"
+	case $arg in
+	--feature-gates=RecoverVolumeExpansionFailure=true | --feature-gates=HonorPVReclaimPolicy=true) ;;
+	*) set -- "$@" "$arg" ;;
+	esac
 done
-exec /csi-resizer "$@"
+exec "$@"
