@@ -30,7 +30,7 @@ func TestDriverPodIsDiagnosed(t *testing.T) {
 		if err := (&driverController{live: api.Client()}).observePods(t.Context(), driver, &state); err != nil {
 			t.Fatal(err)
 		}
-		state.report(&kit.Plan{}, driver)
+		state.report(&kit.Plan{}, driver, nil)
 		if strings.Contains(driver.Status.Message, "ErrImagePull (remedy: check spec.imageSet") != wantDiagnosis {
 			t.Errorf("the message is %q, want it to explain ErrImagePull: %t", driver.Status.Message, wantDiagnosis)
 		}
@@ -62,7 +62,7 @@ func TestCrashingNodePluginsAreNoRollout(t *testing.T) {
 		t.Fatal(err)
 	}
 	var plan kit.Plan
-	state.report(&plan, driver)
+	state.report(&plan, driver, nil)
 
 	if plan.Wait.Reason != ReasonPodsFailing || !plan.Wait.NeedsPerson() || !strings.Contains(plan.Wait.Message, crash.Message) {
 		t.Errorf("the wait is %+v, want it blocked by PodsFailing with the driver's error", plan.Wait)

@@ -141,7 +141,7 @@ func (*driverController) Plan(driver *csiv1.Driver, state driverState) kit.Plan 
 
 	plan.Do = append(plan.Do, state.releaseLeases()...)
 	plan.Conditions = []kit.Condition{warningsCondition(append(imageSetWarnings(driver), objects.Warnings...))}
-	state.report(&plan, status)
+	state.report(&plan, status, objects)
 	return kit.Join(plan, state.lostPods.Plan())
 }
 

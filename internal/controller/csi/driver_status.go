@@ -10,7 +10,10 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func (s driverState) setPodCounts(st *csiv1.DriverStatus) {
@@ -19,9 +22,9 @@ func (s driverState) setPodCounts(st *csiv1.DriverStatus) {
 	st.NodePluginAddons = countDaemonSet(s.addons)
 }
 
-// report writes the pod counts and a message into the driver's status. If a workload is incomplete, it adds a wait to the
-// plan.
-func (s driverState) report(plan *kit.Plan, driver *csiv1.Driver) {
+// report writes the pod counts and a message into the driver's status. If a workload is incomplete, or is about to get
+// other pods from desired, it adds a wait to the plan.
+func (s driverState) report(plan *kit.Plan, driver *csiv1.Driver, desired *layout.Objects) {
 	status := &driver.Status
 	s.setPodCounts(status)
 
@@ -40,8 +43,12 @@ func (s driverState) report(plan *kit.Plan, driver *csiv1.Driver) {
 	}
 
 	if len(pending) == 0 {
-		status.Message = "all pods are running"
-		return
+		// The counts were observed before this plan is applied. Ready would tell those who wait for an edit that it has taken effect.
+		if !getsOtherPods(s.deployment, desired.Deployment) && !getsOtherPods(s.daemonSet, desired.DaemonSet) {
+			status.Message = "all pods are running"
+			return
+		}
+		pending = []string{"the pods are being updated"}
 	}
 
 	wait := &kit.Wait{Reason: ReasonRollingOut, Message: strings.Join(pending, "; "), For: 30 * time.Second}
@@ -54,6 +61,12 @@ func (s driverState) report(plan *kit.Plan, driver *csiv1.Driver) {
 	}
 	status.Message = wait.Problem.String()
 	plan.Await(wait)
+}
+
+// getsOtherPods reports whether applying desired changes the pod template of live.
+func getsOtherPods(live, desired kit.Object) bool {
+	const hash = names.TemplateHashAnnotation
+	return live.GetAnnotations()[hash] != desired.GetAnnotations()[hash] && !kube.Skipped(live)
 }
 
 // countDeployment returns the pod counts. It returns nil if d is nil, or if Kubernetes has not processed its current spec
