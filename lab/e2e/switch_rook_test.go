@@ -209,13 +209,17 @@ func (s *rookSwitch) installRook(t *testing.T) {
 	if hasDriversChart {
 		s.installRookChart(t, ceph.DriversChart, drivers...)
 	}
-	s.installRookChart(t, ceph.ClusterChart, switchValues(t, ceph.ClusterChart), s.cephValues(t))
+	cluster := []string{switchValues(t, ceph.ClusterChart), s.cephValues(t)}
+	if os.Getenv(envCompare) == "" { // the comparison measures the default probes
+		cluster = append(cluster, switchValues(t, "patient-probes"))
+	}
+	s.installRookChart(t, ceph.ClusterChart, cluster...)
 	s.untilRookHasFinished(t)
 }
 
-func switchValues(t *testing.T, chart string) string {
+func switchValues(t *testing.T, name string) string {
 	t.Helper()
-	values, err := os.ReadFile("testdata/switch/" + chart + ".yaml")
+	values, err := os.ReadFile("testdata/switch/" + name + ".yaml")
 	noError(t, err)
 	return string(values)
 }

@@ -219,6 +219,11 @@ func (s *rookSwitch) finish(t *testing.T) {
 	s.expectNoRestart(t, otherDaemons, daemons)
 	s.sh.expect(t, "kubectl castellan -n rook-ceph migrate check", 0, "The migration is finished")
 	s.untilPrints(t, "true true", "get", "csidrivers", "-o", "jsonpath={.items[*].spec.podInfoOnMount}")
+
+	// Rook's ServiceAccounts may read every Secret. The operator's chart keeps them if a pod still has one during the last upgrade.
+	if accounts := s.sh.run(t, "kubectl -n rook-ceph get serviceaccounts -o name"); strings.Contains(accounts, "/rook-csi-rbd-") {
+		t.Errorf("want the ServiceAccounts of Rook's CSI pods to be gone, got:\n%s", accounts)
+	}
 }
 
 // drainEveryNode is an unattended upgrade of the nodes: each drain begins as soon as the previous node is uncordoned.

@@ -1,4 +1,4 @@
-# The smallest cluster that can be drained node by node. It has the default probes and crash collectors, because the test measures them.
+# The smallest cluster that can be drained node by node. It has the default crash collectors, because the test can measure them.
 cephClusterSpec:
   mgr: {count: 1, modules: []}
   dashboard: {enabled: false}
