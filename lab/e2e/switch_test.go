@@ -193,7 +193,10 @@ func (s *rookSwitch) expectTakeover(t *testing.T) {
 	t.Helper()
 	s.expectNoPods(t, rooksCSIPods)
 	s.verifyWrites(t)
-	s.verifyClasses(t)
+
+	// measurePauses has created block volumes.
+	_, err := s.timeVolumeOn(t.Context(), fileClass, "")
+	noError(t, err)
 }
 
 func (s *rookSwitch) expectNoPods(t *testing.T, selector string) {
