@@ -10,7 +10,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -83,8 +82,11 @@ func Map(target Target, report provision.Report) map[string]any {
 
 // labeledMap returns the status ConfigMap with its labels and the given data.
 func labeledMap(target Target, data map[string]any) map[string]any {
-	labels := map[string]string{"app": "rook-ceph-osd", "status": "provisioning", "node": target.Node}
-	maps.Copy(labels, target.Labels)
+	// An unstructured object can hold only the types of decoded JSON, so this is no map[string]string.
+	labels := map[string]any{"app": "rook-ceph-osd", "status": "provisioning", "node": target.Node}
+	for key, value := range target.Labels {
+		labels[key] = value
+	}
 
 	return map[string]any{
 		"apiVersion": "v1", "kind": "ConfigMap",
