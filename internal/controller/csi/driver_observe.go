@@ -265,8 +265,7 @@ func (c *driverController) observeObjects(ctx context.Context, driver *csiv1.Dri
 	}
 
 	namespace, name, hasOwner := layout.OwnerOf(state.csiDriver.Annotations)
-	ownedByThisDriver := namespace == driver.Namespace && name == driver.Name
-	if !hasOwner || ownedByThisDriver {
+	if !hasOwner || state.ownsCSIDriver(driver) {
 		return nil
 	}
 

@@ -466,14 +466,10 @@ func (b blocklisted) Confirm(ctx context.Context, commander ceph.Commander) (*ki
 
 // withoutLastingEntry returns the addresses without an entry of their own that lasts for minLifetime.
 func withoutLastingEntry(ranges []cephosd.BlockedRange, addresses []netip.Addr, now time.Time) []netip.Addr {
-	var missing []netip.Addr
-	for _, ip := range addresses {
+	return slices.DeleteFunc(slices.Clone(addresses), func(ip netip.Addr) bool {
 		until, ok := entryOf(ranges, ip)
-		if !ok || until.Sub(now) < minLifetime {
-			missing = append(missing, ip)
-		}
-	}
-	return missing
+		return ok && until.Sub(now) >= minLifetime
+	})
 }
 
 // entryOf returns when the entry for exactly this address ends. A wider range that contains the address does not count.

@@ -91,17 +91,14 @@ type snapshot struct {
 
 func readSnapshot(ctx context.Context, cache client.Reader, namespace string) (snapshot, error) {
 	result := snapshot{
-		Now: kit.Now(ctx), Nodes: map[string]*corev1.Node{},
-		Attachments: map[string][]*storagev1.VolumeAttachment{}, Found: map[string][]netip.Addr{},
+		Now: kit.Now(ctx), Attachments: map[string][]*storagev1.VolumeAttachment{}, Found: map[string][]netip.Addr{},
 	}
 
 	nodes, err := kube.List(ctx, cache, &corev1.NodeList{})
 	if err != nil {
 		return result, fmt.Errorf("listing Nodes: %w", err)
 	}
-	for i := range nodes.Items {
-		result.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
-	}
+	result.Nodes = kube.ByName(nodes.Items)
 
 	attachments, err := kube.List(ctx, cache, &storagev1.VolumeAttachmentList{}, client.UnsafeDisableDeepCopy)
 	if err != nil {

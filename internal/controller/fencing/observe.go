@@ -323,7 +323,7 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 		if err != nil {
 			return nil, err
 		}
-		if pv != nil && pv.Spec.CSI != nil {
+		if isCSI(pv) {
 			attached = append(attached, inUseName(pv))
 		}
 

@@ -115,7 +115,7 @@ func (f *finder) persistentVolume(ctx context.Context, name string) (*corev1.Per
 
 // volumeOf returns nil unless the blocklist of this cluster protects the volume. pv may be nil.
 func (f *finder) volumeOf(ctx context.Context, pv *corev1.PersistentVolume) (*volume, error) {
-	if pv == nil || pv.Spec.CSI == nil || !mountsDirectly(pv.Spec.CSI.Driver) {
+	if !isCSI(pv) || !mountsDirectly(pv.Spec.CSI.Driver) {
 		return nil, nil
 	}
 
@@ -254,11 +254,14 @@ func inTreeVolumes(node *corev1.Node) []string {
 // mayBeMounted reports whether the kubelet has announced that it uses a volume, which it does before it mounts.
 // node must not come from the cache, which omits that list. pv may be nil.
 func mayBeMounted(node *corev1.Node, pv *corev1.PersistentVolume) bool {
-	if node == nil || pv == nil || pv.Spec.CSI == nil {
+	if node == nil || !isCSI(pv) {
 		return true
 	}
 	return slices.Contains(node.Status.VolumesInUse, inUseName(pv))
 }
+
+// isCSI reports whether a PersistentVolume exists and belongs to a CSI driver.
+func isCSI(pv *corev1.PersistentVolume) bool { return pv != nil && pv.Spec.CSI != nil }
 
 // inUseName returns the name of a CSI volume in a Node's status.
 func inUseName(pv *corev1.PersistentVolume) corev1.UniqueVolumeName {

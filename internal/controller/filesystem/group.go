@@ -126,34 +126,39 @@ func (c *groupController) Observe(ctx context.Context, obj *group, cluster acces
 		return observed, err
 	}
 
-	// In an external cluster the operator manages only the ClientProfile.
-	if cluster.External() {
+	if cluster.External() { // the operator then manages only the ClientProfile
 		observed.imported, err = c.reader.SecretNames(ctx, cluster)
-		if err != nil {
-			return observed, err
-		}
-		if deleting(obj) {
-			err = c.readContents(ctx, obj, cluster, &observed)
-		}
+	} else {
+		err = c.readCeph(ctx, obj, cluster, &observed)
+	}
+	if err != nil {
 		return observed, err
 	}
 
+	if deleting(obj) {
+		err = c.readContents(ctx, obj, cluster, &observed)
+	}
+	return observed, err
+}
+
+// readCeph reads the group's record, its filesystem and, if that is serving, the group itself.
+func (c *groupController) readCeph(ctx context.Context, obj *group, cluster access.Cluster, observed *groupState) (err error) {
 	if observed.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
-		return observed, err
+		return err
 	}
 	if observed.record, err = recordOf(obj).Read(observed.records); err != nil {
-		return observed, err
+		return err
 	}
 
 	list, err := fs.New(cluster.Ceph).List(ctx)
 	if err != nil {
-		return observed, err
+		return err
 	}
 	i := slices.IndexFunc(list, func(listed fs.FS) bool { return listed.Name == obj.Spec.FilesystemName })
 	if i >= 0 {
 		current, err := fs.New(cluster.Ceph).Get(ctx, list[i].Name)
 		if err != nil {
-			return observed, err
+			return err
 		}
 		observed.poolNames = list[i]
 		observed.fs = &current
@@ -164,14 +169,8 @@ func (c *groupController) Observe(ctx context.Context, obj *group, cluster acces
 		if err == nil && observed.info == nil {
 			observed.lossWait, err = c.reportLostGroup(ctx, obj, cluster, observed.fs.MDSMap.MetadataPool)
 		}
-		if err != nil {
-			return observed, err
-		}
 	}
-	if deleting(obj) {
-		err = c.readContents(ctx, obj, cluster, &observed)
-	}
-	return observed, err
+	return err
 }
 
 // readObjects reads the group's CephFilesystem and ClientProfile, and the other objects that share its group or its

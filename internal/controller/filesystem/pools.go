@@ -95,7 +95,7 @@ func (s *state) validatePools(filesystem *cephv1.CephFilesystem, desired []pools
 		case mustBeReplicated && want.Spec.IsErasureCoded():
 			return kit.Terminal(want.Field+".erasureCoded",
 				"the metadata pool and the first data pool must be replicated; add an erasure coded pool as a further data pool")
-		case exists && otherUser(filesystem, have) != "":
+		case otherUser(filesystem, have) != "":
 			return kit.Terminal(want.Field+".name", "pool %s belongs to %s", want.Name, otherUser(filesystem, have))
 		case exists && objects > 0 && !mayBeReattached:
 			return &kit.TerminalError{

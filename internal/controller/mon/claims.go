@@ -27,7 +27,7 @@ import (
 func (c *Controller) readPVCs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, id := range slices.Sorted(maps.Keys(observed.State.Mons)) {
 		mon := observed.State.Mons[id]
-		placing := mon.Canary.Exists && !mon.Listed && !mon.Deployed && !mon.InMap
+		placing := mon.Canary.Exists && !mon.Established()
 		pending := mon.Listed && mon.Unschedulable && !mon.Skipped && !mon.Leaving
 
 		// A listed mon may get a new, empty PVC only if the cluster does not need its store, and its pod checks the joined list.

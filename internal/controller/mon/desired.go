@@ -59,11 +59,11 @@ func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
 	if !mon.Listed {
 		desired.Avoid = s.reservedNodes()
 		desired.Replaces = s.State.Replaced()
-	} else if len(s.monsOnSameNode(id)) > 0 {
-		desired.AllowMultiplePerNode = true // a mon that shares its node could not restart with the anti-affinity
-	}
-	if mon.Listed {
+	} else {
 		desired.NodeName = s.State.NodeToShare(id)
+		if len(s.monsOnSameNode(id)) > 0 {
+			desired.AllowMultiplePerNode = true // a mon that shares its node could not restart with the anti-affinity
+		}
 	}
 
 	if s.Misfits[id].node != "" {
@@ -169,8 +169,7 @@ func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
 func steadyObjects(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 	var objs []kit.Object
 	for _, id := range observed.State.List.IDs() {
-		mon := observed.State.Mons[id]
-		if mon.Skipped || slices.Contains(observed.State.External, id) {
+		if observed.State.LeftAlone(id) {
 			continue
 		}
 

@@ -198,7 +198,7 @@ func (s *Observed) excludedNode(cl *cephv1.CephCluster, id string) string {
 
 // sharedNode returns why a mon must leave a node that it shares, or "". The newest mon of a node stays.
 func (s *Observed) sharedNode(id string) string {
-	if s.State.Spec.AllowMultiplePerNode && !s.State.Spec.HostNetwork {
+	if s.State.Spec.MonsMayShareNodes() {
 		return ""
 	}
 	for _, other := range s.newerMons(id) {
@@ -349,7 +349,7 @@ func termSelects(term corev1.PodAffinityTerm, deployment *appsv1.Deployment) boo
 // reservedNodes returns the nodes that a canary must not get: those that a pinned mon needs for itself, even
 // while it has no pod, and those that the user wants a mon to leave.
 func (s *Observed) reservedNodes() []string {
-	exclusive := !s.State.Spec.AllowMultiplePerNode || s.State.Spec.HostNetwork
+	exclusive := !s.State.Spec.MonsMayShareNodes()
 	var nodes []string
 	for _, id := range s.State.List.IDs() {
 		needsNode := s.State.Mons[id].Pinned && (exclusive || repelsMons(s.Deployments[id]))

@@ -10,7 +10,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -167,14 +166,11 @@ func isPinnedToHost(d *appsv1.Deployment, hostLabel string) bool {
 // nodeChanged matches node creation and deletion and changes to readiness, cordoning, labels,
 // taints and addresses. It filters out routine kubelet status updates.
 func nodeChanged() predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before := e.ObjectOld.(*corev1.Node)
-		after := e.ObjectNew.(*corev1.Node)
-
+	return kube.Updated(func(before, after *corev1.Node) bool {
 		usabilityChanged := kube.NodeReady(before) != kube.NodeReady(after) || before.Spec.Unschedulable != after.Spec.Unschedulable
 		placementChanged := !maps.Equal(before.Labels, after.Labels) || len(before.Spec.Taints) != len(after.Spec.Taints)
 		annotationChanged := before.Annotations[names.MonIPAnnotation] != after.Annotations[names.MonIPAnnotation]
 		addressChanged := !slices.Equal(before.Status.Addresses, after.Status.Addresses) || annotationChanged
 		return usabilityChanged || placementChanged || addressChanged
-	}}
+	})
 }

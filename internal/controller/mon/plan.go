@@ -68,7 +68,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			result.Err = planStep(cl, observed, next, &result)
 		}
 
-		wouldLookReady := result.Wait == nil && rolloutPlan.Wait == nil && len(result.Do) == 0
+		wouldLookReady := !result.Pending() && rolloutPlan.Wait == nil
 		if next.Kind != plan.Nothing && wouldLookReady {
 			result.Wait = changingWait(observed, next)
 		}

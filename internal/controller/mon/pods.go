@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -130,27 +129,22 @@ func monStartTime(pod *corev1.Pod) time.Time {
 
 // scheduledAt returns when a pod got its node.
 func scheduledAt(pod *corev1.Pod) time.Time {
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodScheduled && !c.LastTransitionTime.IsZero() {
-			return c.LastTransitionTime.Time
-		}
+	if scheduled := kube.PodCondition(pod, corev1.PodScheduled).LastTransitionTime; !scheduled.IsZero() {
+		return scheduled.Time
 	}
 	return pod.CreationTimestamp.Time
 }
 
 func podReady(pod *corev1.Pod) bool {
-	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue })
+	return kube.PodCondition(pod, corev1.PodReady).Status == corev1.ConditionTrue
 }
 
 // podChanged matches changes to a mon or canary pod's scheduling, readiness, store errors, labels,
 // annotations and deletion. It filters out other startup progress.
 func podChanged() predicate.Predicate {
-	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before := e.ObjectOld.(*corev1.Pod)
-		after := e.ObjectNew.(*corev1.Pod)
-
+	return predicate.Or(kube.SpecChanged(), kube.Updated(func(before, after *corev1.Pod) bool {
 		schedulingChanged := before.Spec.NodeName != after.Spec.NodeName || kube.Unschedulable(before) != kube.Unschedulable(after)
 		storeChanged := spec.StoreGone(before) != spec.StoreGone(after) || storeForeign(before) != storeForeign(after)
 		return schedulingChanged || podReady(before) != podReady(after) || storeChanged
-	}})
+	}))
 }

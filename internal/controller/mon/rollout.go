@@ -3,7 +3,6 @@ package mon
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -94,7 +93,7 @@ func (s *Observed) refuseDowngrade() *kit.Wait {
 
 // desiredDeployment builds a listed mon's Deployment, or returns nil if the mon is left alone.
 func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.Deployment {
-	if s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) {
+	if s.State.LeftAlone(id) {
 		return nil
 	}
 

@@ -73,7 +73,7 @@ func readServicesFrom(ctx context.Context, from client.Reader, namespace string,
 // missingServices returns the listed mons that need a Service and have none.
 func (s *Observed) missingServices() []string {
 	return slices.DeleteFunc(s.State.List.IDs(), func(id string) bool {
-		return s.Services[id] != nil || s.onHostNetwork(id) || s.State.Mons[id].Skipped || slices.Contains(s.State.External, id)
+		return s.Services[id] != nil || s.onHostNetwork(id) || s.State.LeftAlone(id)
 	})
 }
 
@@ -109,8 +109,8 @@ func deleteMisaddressed(cl *cephv1.CephCluster, observed Observed, result *kit.P
 			continue // the mon's address is not a ClusterIP
 		}
 
-		// A mon that is in quorum is reachable as it is. Skipped and external mons are left alone.
-		if mon.InQuorum || mon.Skipped || slices.Contains(observed.State.External, id) {
+		// A mon that is in quorum is reachable as it is.
+		if mon.InQuorum || observed.State.LeftAlone(id) {
 			continue
 		}
 

@@ -31,11 +31,11 @@ func invalidSpecWait(specErr error, result kit.Plan) *kit.Wait {
 // readEndpointsDeletion checks whether the mon endpoints ConfigMap is terminating.
 func (c *Controller) readEndpointsDeletion(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	var cm corev1.ConfigMap
-	found, err := kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, &cm)
+	_, err := kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, &cm)
 	if err != nil {
 		return fmt.Errorf("checking whether the mon endpoints ConfigMap is being deleted: %w", err)
 	}
-	observed.ListDeleted = found && cm.DeletionTimestamp != nil
+	observed.ListDeleted = cm.DeletionTimestamp != nil
 	return nil
 }
 

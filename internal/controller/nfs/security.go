@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -53,16 +54,21 @@ func Sources(nfs *cephv1.CephNFS) (all []Source) {
 		add("kerberos.keytabFile", kerberos.KeytabFile.VolumeSource, "krb5-keytab", keytabPath, "krb5.keytab")
 	}
 
-	if sssd := security(nfs).SSSD; sssd != nil && sssd.Sidecar != nil {
-		if file := sssd.Sidecar.SSSDConfigFile; file != nil {
+	if sssd := sssdSidecar(nfs); sssd != nil {
+		if file := sssd.SSSDConfigFile; file != nil {
 			add("sssd.sidecar.sssdConfigFile", file.VolumeSource, "sssd-config", "/etc/sssd/sssd.conf", "sssd.conf")
 		}
-		for i, file := range sssd.Sidecar.AdditionalFiles {
+		for i, file := range sssd.AdditionalFiles {
 			field := fmt.Sprintf("sssd.sidecar.additionalFiles[%d]", i)
 			add(field, file.VolumeSource, fmt.Sprint("sssd-files-", i), path.Join("/etc/sssd/rook-additional", file.SubPath), "")
 		}
 	}
 	return all
+}
+
+// sssdSidecar returns the settings of the SSSD sidecar, or nil if there is none.
+func sssdSidecar(nfs *cephv1.CephNFS) *cephv1.SSSDSidecar {
+	return ptr.Deref(security(nfs).SSSD, cephv1.SSSDSpec{}).Sidecar
 }
 
 // addSecurity adds the Kerberos files, which SSSD needs too, and the SSSD sidecar.
@@ -85,7 +91,7 @@ func (b Builder) addSecurity(pod *corev1.PodSpec) {
 		}
 	}
 
-	if sssd := security(b.NFS).SSSD; sssd != nil && sssd.Sidecar != nil {
+	if sssd := sssdSidecar(b.NFS); sssd != nil {
 		const sockets = "/var/lib/sss/pipes"
 		pod.Volumes = append(pod.Volumes, emptyDir("sssd-sockets"), emptyDir("sssd-cache"))
 		shared = append(shared,
@@ -95,10 +101,10 @@ func (b Builder) addSecurity(pod *corev1.PodSpec) {
 		container := func(name string, mounts []corev1.VolumeMount, command ...string) corev1.Container {
 			return corev1.Container{
 				Name:            name,
-				Image:           sssd.Sidecar.Image,
+				Image:           sssd.Image,
 				Command:         command,
 				VolumeMounts:    mounts,
-				Resources:       sssd.Sidecar.Resources,
+				Resources:       sssd.Resources,
 				SecurityContext: podspec.ChownSecurityContext(b.Cluster),
 			}
 		}
@@ -108,8 +114,8 @@ func (b Builder) addSecurity(pod *corev1.PodSpec) {
 			container("copy-sssd-sockets", []corev1.VolumeMount{{Name: "sssd-sockets", MountPath: "/shared"}}, "cp", "-a", sockets+"/.", "/shared"))
 
 		sidecar := container("sssd", slices.Concat(shared, sssdOnly), "sssd", "--interactive", "--logger=stderr")
-		if sssd.Sidecar.DebugLevel > 0 {
-			sidecar.Args = []string{fmt.Sprint("--debug-level=", sssd.Sidecar.DebugLevel)}
+		if sssd.DebugLevel > 0 {
+			sidecar.Args = []string{fmt.Sprint("--debug-level=", sssd.DebugLevel)}
 		}
 		pod.Containers = append(pod.Containers, sidecar)
 	}

@@ -225,9 +225,7 @@ func (c *Controller) readPodsAndNodes(ctx context.Context, cl *cephv1.CephCluste
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
 	}
-	for i := range nodes.Items {
-		observed.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
-	}
+	observed.Nodes = kube.ByName(nodes.Items)
 	return nil
 }
 
@@ -260,9 +258,7 @@ func (c *Controller) readDeployments(ctx context.Context, cl *cephv1.CephCluster
 		if err != nil {
 			return err
 		}
-		for i := range live.Items {
-			kind.deployments[live.Items[i].Name] = &live.Items[i]
-		}
+		maps.Copy(kind.deployments, kube.ByName(live.Items))
 	}
 	return nil
 }
@@ -281,11 +277,8 @@ func (c *Controller) listDeployments(ctx context.Context, namespace, app string,
 	}
 
 	own, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.MatchingLabels{"app": app})
-	for _, items := range [][]appsv1.Deployment{foreign.Items, own.Items} {
-		for i := range items {
-			to[items[i].Name] = &items[i]
-		}
-	}
+	maps.Copy(to, kube.ByName(foreign.Items))
+	maps.Copy(to, kube.ByName(own.Items))
 	return err
 }
 

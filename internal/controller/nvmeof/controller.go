@@ -319,14 +319,11 @@ func (c controller) observeNameConflicts(ctx context.Context, observed *state, i
 }
 
 func (c controller) observeServices(ctx context.Context, observed *state) error {
-	observed.services = map[string]*corev1.Service{}
 	list, err := kube.List(ctx, c.reader.Cache, &corev1.ServiceList{}, client.InNamespace(observed.gw.Namespace), client.MatchingLabels(observed.labels()))
 	if err != nil {
 		return err
 	}
-	for i := range list.Items {
-		observed.services[list.Items[i].Name] = &list.Items[i]
-	}
+	observed.services = kube.ByName(list.Items)
 
 	for _, id := range observed.ids {
 		name := nameOf(id)

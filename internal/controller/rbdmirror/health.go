@@ -236,6 +236,11 @@ func (r replica) copy(now time.Time) copies.Copy {
 	return described
 }
 
+// isBeingCopied reports whether a daemon says that it replays the image or makes its first copy.
+func (r replica) isBeingCopied() bool {
+	return r.state == images.Replaying || r.state == images.Syncing
+}
+
 // problem returns why an image is not protected, or nil.
 func (s state) problem(image replica) *copies.Problem {
 	primary, secondary := image.sites()
@@ -257,7 +262,7 @@ func (s state) problem(image replica) *copies.Problem {
 		problem.Message = "this site has no peer to copy from, so nothing updates its copy of"
 		problem.Remedy = advice.Do("list the peer's Secret in " + peersField + " of the pool").Otherwise(pairRemedy)
 
-	case image.state != images.Replaying && image.state != images.Syncing:
+	case !image.isBeingCopied():
 		problem.Reason = ReasonImages
 		problem.Message = "not being copied"
 		problem.Remedy = advice.Do("check the peer, which needs a Ready CephRBDMirror, with dr health there").
@@ -412,7 +417,7 @@ func (s state) health(last cephv1.MirroringStatusSpec) (cephv1.MirroringStatusSp
 	// on a failover, so the last known time stays in the status. It does not stay for a copy that is missing or is being made
 	// again, because the data of that time is gone.
 	unreported := func(image replica) bool {
-		return image.bySnapshots && !image.missing && image.state != images.Replaying && image.state != images.Syncing
+		return image.bySnapshots && !image.missing && !image.isBeingCopied()
 	}
 	if status.LastSyncedSnapshot == "" && slices.ContainsFunc(replicas, unreported) {
 		status.LastSyncedSnapshot = last.LastSyncedSnapshot

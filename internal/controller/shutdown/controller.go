@@ -268,7 +268,7 @@ func readClients(ctx context.Context, cluster access.Cluster, filesystems fs.Map
 	defer cancel()
 
 	for _, filesystem := range filesystems.Filesystems {
-		if !filesystem.MDSMap.Serving() || filesystem.MDSMap.Offline() {
+		if !isOnline(filesystem) {
 			continue
 		}
 

@@ -100,12 +100,12 @@ func (o Observed) anyScaledDown() bool { return slices.ContainsFunc(o.Daemons, s
 // flushIsNext reports whether the next step of a stop may take a filesystem down.
 func (o Observed) flushIsNext() bool {
 	current, _ := o.firstRunningStage()
-	for _, f := range o.Filesystems.Filesystems {
-		if current == metadataServers && f.MDSMap.Serving() && !f.MDSMap.Offline() {
-			return true
-		}
-	}
-	return false
+	return current == metadataServers && slices.ContainsFunc(o.Filesystems.Filesystems, isOnline)
+}
+
+// isOnline reports whether a filesystem serves its clients, and has not been taken down.
+func isOnline(filesystem fs.Filesystem) bool {
+	return filesystem.MDSMap.Serving() && !filesystem.MDSMap.Offline()
 }
 
 // firstRunningStage returns the first stage that has not stopped, with the names of its running Deployments or,
@@ -288,7 +288,7 @@ func (o Observed) prepareCeph(cl *cephv1.CephCluster, flush bool) (do []kit.Acti
 		for _, filesystem := range o.Filesystems.Filesystems {
 			mdsMap := filesystem.MDSMap
 			switch {
-			case mdsMap.Serving() && !mdsMap.Offline():
+			case isOnline(filesystem):
 				takenDown.Insert(mdsMap.FSName)
 				do = append(do, fs.Set(mdsMap.FSName, "down", true))
 			case takenDown.Has(mdsMap.FSName) && mdsMap.MaxMDS == 0 && len(mdsMap.Up) > 0:

@@ -377,7 +377,7 @@ func (in *Installation) checkWorkloads(cl *cephv1.CephCluster, f *findings) {
 	}
 
 	for _, j := range in.objectsOf[*batchv1.Job](cl.Namespace) {
-		if _, _, ended := kube.JobEnd(j); !ended && j.Labels["app"] == osdspec.PrepareApp {
+		if kube.JobUnfinished(j) && j.Labels["app"] == osdspec.PrepareApp {
 			f.block(j, "it may be creating an OSD; wait until it ends")
 		}
 	}

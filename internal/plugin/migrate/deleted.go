@@ -44,7 +44,12 @@ type owner struct {
 
 // managedByHelm reports whether an object belongs to a Helm release that Argo CD has not taken over.
 func managedByHelm(obj client.Object) bool {
-	return obj.GetAnnotations()[releaseAnnotation] != "" && !hasTrackingID(obj) && obj.GetLabels()[applicationLabel] == ""
+	return obj.GetAnnotations()[releaseAnnotation] != "" && !ofApplication(obj)
+}
+
+// ofApplication reports whether an object has the annotation or the label of an Argo CD Application.
+func ofApplication(obj client.Object) bool {
+	return hasTrackingID(obj) || obj.GetLabels()[applicationLabel] != ""
 }
 
 // hasTrackingID reports whether Argo CD tracks an object by its annotation.

@@ -187,9 +187,7 @@ func (in *Installation) driverChanges(e evaluation, namespace string) (found fin
 	}
 
 	liveDefaults := cmp.Or(in.driverDefaults(), &csiv1.DriverSpec{})
-	if rendered.Defaults == nil {
-		rendered.Defaults = liveDefaults
-	}
+	rendered.Defaults = cmp.Or(rendered.Defaults, liveDefaults)
 
 	for _, d := range rendered.Drivers {
 		live := in.objectNamed[*csiv1.Driver](namespace, d.Name)
@@ -217,9 +215,7 @@ func (in *Installation) driverChanges(e evaluation, namespace string) (found fin
 // effectiveSettings returns a Driver's spec, completed with the defaults, as nested maps.
 func effectiveSettings(spec csiv1.DriverSpec, defaults *csiv1.DriverSpec) object {
 	merged := layout.Merge(spec, defaults)
-	if merged.ImageSet == nil {
-		merged.ImageSet = defaults.ImageSet
-	}
+	merged.ImageSet = cmp.Or(merged.ImageSet, defaults.ImageSet)
 	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(&merged) // it was decoded from JSON
 	return fields
 }

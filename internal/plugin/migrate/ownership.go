@@ -19,7 +19,7 @@ func (in *Installation) appliedBy(obj client.Object) string {
 	if managedByHelm(obj) {
 		return "Helm release " + in.ownerOf(obj).name
 	}
-	if hasTrackingID(obj) || obj.GetLabels()[applicationLabel] != "" {
+	if ofApplication(obj) {
 		return "Application " + in.ownerOf(obj).name
 	}
 	if key, ok := names.Kustomization(obj); ok {

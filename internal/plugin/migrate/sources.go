@@ -159,13 +159,8 @@ func (s valuesSource) isOfOtherChart(alone bool, named chart) bool {
 }
 
 // nonEmptyLists returns those of the keys whose lists have entries.
-func nonEmptyLists(m object, keys ...string) (found []string) {
-	for _, key := range keys {
-		if len(valueAt[[]any](m, key)) > 0 {
-			found = append(found, key)
-		}
-	}
-	return found
+func nonEmptyLists(m object, keys ...string) []string {
+	return slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return len(valueAt[[]any](m, key)) == 0 })
 }
 
 // valueAt returns a field of nested maps, or the zero value if it is missing or has another type.

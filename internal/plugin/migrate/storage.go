@@ -12,6 +12,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/selection"
@@ -33,10 +34,7 @@ func (in *Installation) osdResolver(cl *cephv1.CephCluster) *selection.Resolver 
 // that affect disks, data or availability.
 func (in *Installation) checkStorage(cl *cephv1.CephCluster, f *findings) {
 	storage := &cl.Spec.Storage
-	byName := map[string]*corev1.Node{}
-	for i := range in.nodes {
-		byName[in.nodes[i].Name] = &in.nodes[i]
-	}
+	byName := kube.ByName(in.nodes)
 
 	resolver := in.osdResolver(cl)
 	affected := map[string][]string{} // the names of the nodes, by message

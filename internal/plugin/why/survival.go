@@ -134,10 +134,8 @@ func (p *Placement) activeMDSs(inCeph *cephState, filesystem string) int {
 	fsmap, err := inCeph.fsmap()
 	p.checkRead("the ranks of filesystem "+filesystem, failedRead("filesystems", err))
 
-	for _, other := range fsmap.Filesystems {
-		if other.MDSMap.FSName == filesystem {
-			return max(len(other.MDSMap.In), 1)
-		}
+	if found := fsmap.Find(filesystem); found != nil {
+		return max(len(found.MDSMap.In), 1)
 	}
 	return 1
 }

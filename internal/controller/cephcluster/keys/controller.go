@@ -15,6 +15,7 @@ package keys
 import (
 	"context"
 	"errors"
+	"maps"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -202,18 +203,10 @@ func (observed *Observed) readObjects(ctx context.Context, cache client.Reader) 
 		}
 	}
 
-	observed.secrets = map[string]*corev1.Secret{}
-	observed.deployments = map[string]*appsv1.Deployment{}
+	observed.secrets = kube.ByName(secrets.Items)
+	maps.DeleteFunc(observed.secrets, func(name string, _ *corev1.Secret) bool { return !isKeyring(name) })
+	observed.deployments = kube.ByName(deployments.Items)
 	observed.pods = map[string][]*corev1.Pod{}
-	for i := range secrets.Items {
-		if secret := &secrets.Items[i]; isKeyring(secret.Name) {
-			observed.secrets[secret.Name] = secret
-		}
-	}
-
-	for i := range deployments.Items {
-		observed.deployments[deployments.Items[i].Name] = &deployments.Items[i]
-	}
 	return nil
 }
 

@@ -147,23 +147,12 @@ func (p *planner) planUser(user auth.Entity, secret *corev1.Secret) *kit.Wait {
 
 	slices.SortFunc(pods, func(a, b *corev1.Pod) int { return cmp.Compare(a.Name, b.Name) })
 
-	// The order of the cases matters. Those with needsKey issue the new key, and the others deliver it.
+	if p.needsKey(user) {
+		return p.planNewKey(user, secret, pods)
+	}
+
+	// The new key has yet to be delivered, if there is one. The order of the cases matters.
 	switch {
-	// A running prepare Job still needs the old bootstrap key.
-	case p.needsKey(user) && secret.Name == osdspec.BootstrapSecret && len(pods) > 0:
-		return rotating("%s waits for pod %s to finish", user.Name, pods[0].Name)
-
-	case p.needsKey(user) && strings.HasPrefix(user.Name, "client.nfs-ganesha.") && p.mdsKeysLeft():
-		// The restart of an NFS server must not coincide with an MDS failover: see awaitMDSs in package nfs.
-		return rotating("%s waits for the keys of the MDSs", user.Name)
-
-	// A pending key can have only the default type, so a gateway that needs another type loses its old key at once.
-	case p.needsKey(user) && p.typeFor(user.Name) != p.defaultType():
-		return p.replaceGateway(user.Name)
-
-	case p.needsKey(user):
-		return p.issueKey(user)
-
 	// No other controller updates the Secret of a user that logs in rarely.
 	case logsInRarely && !secretHasKey(secret, user.Name, desired):
 		return p.addChange(kit.Apply{Object: cephx.Secret(p.cluster.Pods, cephx.User{Entity: user.Name, Secret: secret.Name}, desired)})
@@ -183,6 +172,24 @@ func (p *planner) planUser(user auth.Entity, secret *corev1.Secret) *kit.Wait {
 	// pod that starts later cannot get a revoked key.
 	check := delivered{Secret: secret.Name, Entity: user.Name, Key: desired}
 	return p.addChange(kit.Confirmed{Check: check, Then: auth.CommitPending(user.Name)})
+}
+
+// planNewKey issues a new key to a user that needs one. pods may still use the old key from secret.
+func (p *planner) planNewKey(user auth.Entity, secret *corev1.Secret, pods []*corev1.Pod) *kit.Wait {
+	switch {
+	// A running prepare Job still needs the old bootstrap key.
+	case secret.Name == osdspec.BootstrapSecret && len(pods) > 0:
+		return rotating("%s waits for pod %s to finish", user.Name, pods[0].Name)
+
+	// The restart of an NFS server must not coincide with an MDS failover: see awaitMDSs in package nfs.
+	case strings.HasPrefix(user.Name, "client.nfs-ganesha.") && p.mdsKeysLeft():
+		return rotating("%s waits for the keys of the MDSs", user.Name)
+
+	// A pending key can have only the default type, so a gateway that needs another type loses its old key at once.
+	case p.typeFor(user.Name) != p.defaultType():
+		return p.replaceGateway(user.Name)
+	}
+	return p.issueKey(user)
 }
 
 // mdsKeysLeft reports whether an MDS of the operator has yet to log in with its new key.

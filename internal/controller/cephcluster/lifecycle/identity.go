@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -28,17 +29,12 @@ import (
 // generateIdentity generates the identity for a new cluster. This is not an effect: the identity
 // is discarded unless the plan stores it.
 func (c *Controller) generateIdentity(observed *Observed, version release.Version) error {
-	random := c.Random
-	if random == nil {
-		random = rand.Reader
-	}
-
 	cipher := identity.AES
 	if version.Has(release.AES256K) {
 		cipher = identity.AES256K
 	}
 
-	id, err := identity.New(random, cipher, observed.Now)
+	id, err := identity.New(cmp.Or(c.Random, rand.Reader), cipher, observed.Now)
 	if err != nil {
 		return fmt.Errorf("generating the cluster identity: %w", err)
 	}

@@ -191,16 +191,11 @@ func (c *Controller) readCleanupJobs(ctx context.Context, cl *cephv1.CephCluster
 		return nil, nil, fmt.Errorf("listing cleanup Jobs: %w", err)
 	}
 
-	byName := map[string]*batchv1.Job{}
-	for i := range jobList.Items {
-		byName[jobList.Items[i].Name] = &jobList.Items[i]
-	}
-
 	podList, err := kube.List(ctx, c.Live, &corev1.PodList{}, append(match, kube.WithEndedPods{})...)
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing the pods of cleanup Jobs: %w", err)
 	}
-	return byName, podList.Items, nil
+	return kube.ByName(jobList.Items), podList.Items, nil
 }
 
 // findLeftovers returns ownerless objects that would outlive the cluster, such as those written by nodes

@@ -84,14 +84,10 @@ func Define(reader access.Reader, podNet Net) kit.Definition {
 }
 
 // toAffectedClusters maps an object to the clusters that have something to check or export.
-func toAffectedClusters(ctx context.Context, cache client.Reader, obj client.Object) (keys []kit.Key) {
-	list, _ := kube.List(ctx, cache, &cephv1.CephClusterList{}, client.InNamespace(obj.GetNamespace())) // polling makes up for a failure
-	for i := range list.Items {
-		if cl := &list.Items[i]; network.Dedicated(network.Effective(cl)) || exporting(cl) {
-			keys = append(keys, client.ObjectKeyFromObject(cl))
-		}
-	}
-	return keys
+func toAffectedClusters(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+	return kube.KeysWhere(ctx, cache, &cephv1.CephClusterList{}, obj.GetNamespace(), func(cl *cephv1.CephCluster) bool {
+		return network.Dedicated(network.Effective(cl)) || exporting(cl)
+	})
 }
 
 func nodeChanged() predicate.Predicate {

@@ -120,8 +120,8 @@ func (c *controller) loadChecks(ctx context.Context, cl *cephv1.CephCluster, run
 
 	*run = checks{
 		now: kit.Now(ctx), request: cl.Annotations[names.CheckNetworkAnnotation], stored: network.ResultsOf(cm),
-		user: podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter),
-		pods: map[string]*corev1.Pod{}, stuck: map[string]string{}, results: map[string]network.Result{}, keep: map[string]bool{},
+		user:  podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter),
+		stuck: map[string]string{}, results: map[string]network.Result{}, keep: map[string]bool{},
 	}
 
 	// A check without a node runs where an OSD would.
@@ -131,9 +131,7 @@ func (c *controller) loadChecks(ctx context.Context, cl *cephv1.CephCluster, run
 	}
 
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": network.CheckApp}, kube.WithEndedPods{})
-	for i := range list.Items {
-		run.pods[list.Items[i].Name] = &list.Items[i]
-	}
+	run.pods = kube.ByName(list.Items)
 
 	byNode := func(a, b *corev1.Pod) int { return cmp.Compare(a.Spec.NodeName+a.Name, b.Spec.NodeName+b.Name) }
 	for _, pod := range slices.SortedFunc(maps.Values(run.pods), byNode) {

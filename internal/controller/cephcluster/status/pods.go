@@ -149,9 +149,7 @@ func subjectOf(obj client.Object) string {
 // canaries never get further, by design.
 func withoutSandbox(pod *corev1.Pod) bool {
 	canary := pod.Labels[names.MonCanaryLabel] != ""
-	return pod.Status.Phase == corev1.PodPending && !canary && slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReadyToStartContainers && c.Status == corev1.ConditionFalse
-	})
+	return pod.Status.Phase == corev1.PodPending && !canary && kube.PodCondition(pod, corev1.PodReadyToStartContainers).Status == corev1.ConditionFalse
 }
 
 // overdue returns the first few Jobs or pods that should have started by now.

@@ -19,6 +19,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
@@ -140,8 +141,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		observed.Failure = err
 		return observed, nil //nolint:nilerr // Plan returns the error, together with a status whose health is unknown
 	}
-	if every := cluster.Settings.StatusInterval; every != nil && *every > 0 {
-		observed.Interval = *every
+	if every := ptr.Deref(cluster.Settings.StatusInterval, 0); every > 0 {
+		observed.Interval = every
 	}
 
 	statusClient := cephstatus.New(cluster.Ceph)
@@ -294,10 +295,8 @@ func notReadyReason(cl *cephv1.CephCluster, all []component, observed Observed) 
 func setCephStatus(cl *cephv1.CephCluster, observed Observed, status *cephv1.ClusterStatus) {
 	now := observed.Now.UTC().Format(time.RFC3339)
 	old := cl.Status.CephStatus
-	next := &cephv1.CephStatus{}
-	if old != nil {
-		next = old.DeepCopy()
-	}
+	next := cmp.Or(old.DeepCopy(), &cephv1.CephStatus{})
+	previousHealth := next.Health
 
 	if !observed.Reachable {
 		if old == nil {
@@ -331,20 +330,12 @@ func setCephStatus(cl *cephv1.CephCluster, observed Observed, status *cephv1.Clu
 
 	if old == nil || old.Health != next.Health {
 		next.LastChanged = now
-		if old != nil {
-			next.PreviousHealth = old.Health
-		}
+		next.PreviousHealth = previousHealth
 	}
 
 	// Update LastChecked only along with another change; a timestamp alone is not worth a write.
-	withOldTimestamp := next.DeepCopy()
-	if old != nil {
-		withOldTimestamp.LastChecked = old.LastChecked
-	}
-	if old == nil || !equality.Semantic.DeepEqual(withOldTimestamp, old) {
+	if !equality.Semantic.DeepEqual(next, old) {
 		next.LastChecked = now
-	} else {
-		next.LastChecked = old.LastChecked
 	}
 	status.CephStatus = next
 }
@@ -359,11 +350,7 @@ func setStorageStatus(observed Observed, status *cephv1.ClusterStatus) {
 		return
 	}
 
-	storage := &cephv1.CephStorage{}
-	if status.CephStorage != nil {
-		storage = status.CephStorage.DeepCopy()
-	}
-
+	storage := cmp.Or(status.CephStorage.DeepCopy(), &cephv1.CephStorage{})
 	storage.OSD.StoreType = nil
 	if osds > 0 {
 		storage.OSD.StoreType = map[string]int{osdStoreType: osds}
@@ -400,10 +387,7 @@ func describeChecks(checks map[string]cephv1.CephHealthMessage) string {
 	for _, code := range slices.Sorted(maps.Keys(checks)) {
 		parts = append(parts, code+" ("+checks[code].Message+")")
 	}
-	if len(parts) == 0 {
-		return "no check fails"
-	}
-	return strings.Join(parts, ", ")
+	return cmp.Or(strings.Join(parts, ", "), "no check fails")
 }
 
 // updateCapacity updates capacity from Ceph. Usage changes constantly, so changes below 1% of the total are

@@ -73,12 +73,7 @@ func grow(state State) (Action, bool) {
 // Record lists them. Ceph is unaffected until they are listed.
 func addMons(state State, ids []string) Action {
 	// A canary that was made for an earlier spec may have chosen a node that the current spec excludes, so it starts over.
-	var stale []string
-	for _, id := range ids {
-		if state.Mons[id].Canary.Stale {
-			stale = append(stale, id)
-		}
-	}
+	stale := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !state.Mons[id].Canary.Stale })
 	if len(stale) > 0 {
 		return Action{Kind: Abandon, IDs: stale}
 	}
@@ -145,7 +140,7 @@ func abandonPrepared(state State) (Action, bool) {
 func (s State) prepared() []string {
 	return slices.DeleteFunc(s.ids(), func(id string) bool {
 		mon := s.Mons[id]
-		inUse := mon.Listed || mon.InMap || mon.Deployed || s.isExternal(id)
+		inUse := mon.Established() || s.isExternal(id)
 		hasCanaryOrService := mon.Canary.Exists || mon.Address.IsValid()
 		return inUse || !hasCanaryOrService
 	})
@@ -154,17 +149,10 @@ func (s State) prepared() []string {
 // leftoverCanaries returns the listed or abandoned mons whose canary still exists. The anti-affinity keeps every mon off a
 // canary's node until the canary is deleted.
 func (s State) leftoverCanaries() []string {
-	var ids []string
-	for _, id := range s.ids() {
-		mon := s.Mons[id]
-		if !mon.Canary.Exists {
-			continue
-		}
-		if mon.Listed || s.canaryAbandoned(id) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
+	return slices.DeleteFunc(s.ids(), func(id string) bool {
+		unneeded := s.Mons[id].Listed || s.canaryAbandoned(id)
+		return !s.Mons[id].Canary.Exists || !unneeded
+	})
 }
 
 // canaryAbandoned reports whether the unlisted mon id will not be started on the node that its canary selects.

@@ -15,7 +15,7 @@ func shrink(state State) (Action, bool) {
 	}
 
 	for _, id := range slices.Backward(state.List.IDs()) {
-		if state.Mons[id].Skipped || state.isExternal(id) || !state.zoneHasSurplus(id) {
+		if state.LeftAlone(id) || !state.zoneHasSurplus(id) {
 			continue
 		}
 		return startRemoval(state, id), true
@@ -68,7 +68,7 @@ func startRemoval(state State, id string) Action {
 func continueRemoval(state State) (Action, bool) {
 	for _, id := range state.ids() {
 		mon := state.Mons[id]
-		if !mon.Leaving || state.isExternal(id) || mon.Skipped {
+		if !mon.Leaving || state.LeftAlone(id) {
 			continue
 		}
 
@@ -112,7 +112,7 @@ func removeFromMonmap(state State, id string) Action {
 func resolveUnlisted(state State) (Action, bool) {
 	for _, id := range state.ids() {
 		mon := state.Mons[id]
-		if mon.Listed || !mon.InMap || mon.Leaving || mon.Skipped || state.isExternal(id) {
+		if mon.Listed || !mon.InMap || mon.Leaving || state.LeftAlone(id) {
 			continue
 		}
 
@@ -135,7 +135,7 @@ func reportUnknownMon(state State) (Action, bool) {
 	for _, id := range state.ids() {
 		mon := state.Mons[id]
 		known := mon.Listed || mon.InMap || mon.Leaving
-		if mon.Deployed && !known && !mon.Skipped && !state.isExternal(id) {
+		if mon.Deployed && !known && !state.LeftAlone(id) {
 			return blocked("MonUnknown", "mon %s has a Deployment, but neither the monmap nor ConfigMap %s names it", id, endpoints.ConfigMap).
 				withRemedy(advice.Do("if an older ConfigMap was restored, restore the current one").
 					Then("otherwise keep the mon's store, and delete its Deployment").Kubectl(state.Namespace, "delete deployment rook-ceph-mon-%s", id)), true

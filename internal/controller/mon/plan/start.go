@@ -53,7 +53,7 @@ func (s State) toStart() []string {
 		mon := s.Mons[id]
 		// A leaving mon is not started, unless the quorum is lost: the mon may still be in the monmap, and its vote may be needed.
 		dispensable := mon.Leaving && !s.quorumIsLost()
-		if mon.Skipped || dispensable || s.isExternal(id) {
+		if dispensable || s.LeftAlone(id) {
 			continue
 		}
 

@@ -183,3 +183,12 @@ func (s State) ids() []string {
 
 // isExternal reports whether mon id is managed by someone else.
 func (s State) isExternal(id string) bool { return slices.Contains(s.External, id) }
+
+// LeftAlone reports whether the operator must not start, change or remove a mon: the user has it skipped, or it is external.
+func (s State) LeftAlone(id string) bool { return s.Mons[id].Skipped || s.isExternal(id) }
+
+// Established reports whether a mon is more than a canary or a Service: it is listed, in the monmap, or has a Deployment.
+func (m Mon) Established() bool { return m.Listed || m.InMap || m.Deployed }
+
+// MonsMayShareNodes reports whether two mons may run on one node. On the host network they would need the same port.
+func (s Spec) MonsMayShareNodes() bool { return s.AllowMultiplePerNode && !s.HostNetwork }

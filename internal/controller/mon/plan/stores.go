@@ -42,7 +42,7 @@ func initJoined(state State) (Action, bool) {
 // recordJoined records mons that have reached quorum for the first time and drops removed ones. It
 // precedes other changes, because an unrecorded mon could lose its store undetected.
 func recordJoined(state State) (Action, bool) {
-	var joined, gone []string
+	var joined []string
 	for _, id := range state.ownIDs() {
 		if state.Mons[id].InQuorum && !state.List.HasJoined(id) {
 			joined = append(joined, id)
@@ -50,11 +50,7 @@ func recordJoined(state State) (Action, bool) {
 	}
 
 	// A mon stays in the joined list for as long as anything is left of it, so that it cannot start with an empty store meanwhile.
-	for _, id := range state.List.Joined {
-		if mon := state.Mons[id]; !mon.Listed && !mon.InMap && !mon.Deployed {
-			gone = append(gone, id)
-		}
-	}
+	gone := slices.DeleteFunc(slices.Clone(state.List.Joined), func(id string) bool { return state.Mons[id].Established() })
 
 	if len(joined)+len(gone) == 0 {
 		return Action{}, false
@@ -192,7 +188,7 @@ func (s State) describeForeignStores() string {
 // List.MaxID, because the endpoints may have been restored from an older backup.
 func (s State) newID() (id string, reserved bool) {
 	if id := s.List.Placing; id != "" {
-		if mon := s.Mons[id]; !mon.Listed && !mon.Deployed && !mon.InMap {
+		if !s.Mons[id].Established() {
 			return id, true
 		}
 	}

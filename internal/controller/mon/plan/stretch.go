@@ -103,8 +103,7 @@ func (s State) siblingInQuorum(id string) string {
 // hasRoom reports whether the zone of mon id may have a node for its replacement. It is an estimate that only orders the
 // replacements of a stretch cluster; the scheduler has the last word.
 func (s State) hasRoom(id string) bool {
-	monsShareNodes := s.Spec.AllowMultiplePerNode && !s.Spec.HostNetwork
-	if s.Spec.Stretch == nil || monsShareNodes {
+	if s.Spec.Stretch == nil || s.Spec.MonsMayShareNodes() {
 		return true
 	}
 

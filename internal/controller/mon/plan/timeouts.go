@@ -18,7 +18,7 @@ func trackQuorum(state State) (Action, bool) {
 		hadTimeToStart := state.Now.Sub(mon.Created) >= state.Spec.CheckInterval
 
 		switch {
-		case mon.Skipped || mon.Leaving || state.isExternal(id):
+		case mon.Leaving || state.LeftAlone(id):
 			continue // never failed over
 		case !mon.InQuorum && state.excusedByMaintenance(id):
 			// The timeout does not run during the maintenance, so an annotation from before is removed.
@@ -53,7 +53,7 @@ func (s State) excusedByMaintenance(id string) bool {
 // overdue reports whether mon id is due for a failover, because it has been out of quorum for longer than its timeout.
 func (s State) overdue(id string) bool {
 	mon := s.Mons[id]
-	if mon.Skipped || mon.Leaving || s.isExternal(id) {
+	if mon.Leaving || s.LeftAlone(id) {
 		return false
 	}
 	if mon.InQuorum || mon.OutSince.IsZero() || !s.failsOver(mon) {

@@ -52,10 +52,7 @@ func (s State) describeNotRunning() string {
 		}
 	}
 
-	if len(parts) == 0 {
-		return "all mon pods are ready"
-	}
-	return strings.Join(parts, ", ")
+	return cmp.Or(strings.Join(parts, ", "), "all mon pods are ready")
 }
 
 // awaitFullQuorum defers planned changes until all mons are in quorum.

@@ -296,7 +296,7 @@ func (s state) handOver() (plan kit.Plan) {
 	}
 
 	// The bucket needs no link, or has been linked, so the previous user can go.
-	if s.user != nil && s.userIsGenerated() {
+	if s.hasGeneratedUser() {
 		plan.Do = append(plan.Do, rgwuser.Remove(s.User))
 	}
 	plan.Do = append(plan.Do, edit(s.desiredOB, func(ob *objectBucket) {

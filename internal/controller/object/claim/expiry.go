@@ -180,13 +180,12 @@ func (expiry) Plan(ob *objectBucket, observed keptState) kit.Plan {
 // planPurge plans the next step in deleting the bucket, its generated user and the record. Nothing was read from the gateway
 // if the bucket is retained or its store is gone or leaving, so only the record goes then.
 func (s keptState) planPurge() (plan kit.Plan) {
-	hasGeneratedUser := s.user != nil && s.userIsGenerated()
 	sameBucket := s.createdBucket() && s.markerMatches()
 
 	switch {
 	// The claim's deletion revoked every key. A new one comes from a claim that this API server does not know, such as one in
 	// another Kubernetes cluster.
-	case hasGeneratedUser && len(rgwuser.Revoke(s.user)) > 0:
+	case s.hasGeneratedUser() && len(rgwuser.Revoke(s.user)) > 0:
 		plan.Wait = &kit.Wait{
 			Reason: ReasonKeyInUse, Severity: cephv1.Blocked, For: resync,
 			Message: "bucket " + s.Bucket + " is not purged, because its user " + s.User + " has a key again",
@@ -199,7 +198,7 @@ func (s keptState) planPurge() (plan kit.Plan) {
 	case sameBucket:
 		plan.Do = append(plan.Do, s.purge())
 		plan.Wait = &kit.Wait{Reason: ReasonPurging, Message: "deleting bucket " + s.Bucket, For: 10 * time.Millisecond}
-	case hasGeneratedUser && len(s.userBuckets) == 0:
+	case s.hasGeneratedUser() && len(s.userBuckets) == 0:
 		plan.Do = append(plan.Do, rgwuser.Remove(s.User))
 	default:
 		plan.Do = deleteObjectBucket(s.storedOB)

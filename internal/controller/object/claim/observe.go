@@ -139,6 +139,9 @@ func (s state) createdBucket() bool {
 	return !s.Granted && s.bucketOwnedBy(s.user) && (s.userIsGenerated() || s.markerMatches())
 }
 
+// hasGeneratedUser reports whether the user exists, and was created for a claim.
+func (s state) hasGeneratedUser() bool { return s.user != nil && s.userIsGenerated() }
+
 func (s state) objectCount() uint64 { return ptr.Deref(s.bucket.Usage.RgwMain.NumObjects, 0) }
 
 // Observe implements kit.Controller.

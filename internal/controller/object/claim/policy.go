@@ -86,11 +86,7 @@ func (p policy) merge(managed sets.Set[string], want policy) (text string, chang
 	foreign := slices.DeleteFunc(slices.Clone(p.statements), func(st statement) bool { return managed.Has(st.item()) })
 
 	// Statements are compared in canonical form, so their order and layout do not count as a change.
-	before := sets.New[string]()
-	for _, st := range p.statements {
-		before.Insert(st.canonical)
-	}
-
+	before := p.canonicalStatements()
 	after := sets.New[string]()
 	var list []string
 	for _, st := range append(foreign, want.statements...) {
@@ -101,11 +97,7 @@ func (p policy) merge(managed sets.Set[string], want policy) (text string, chang
 	}
 
 	// If no statement of anyone else remains, the claim's document is stored exactly as the user wrote it.
-	wanted := sets.New[string]()
-	for _, st := range want.statements {
-		wanted.Insert(st.canonical)
-	}
-	if want.text != "" && len(list) > 0 && wanted.Equal(after) {
+	if want.text != "" && len(list) > 0 && want.canonicalStatements().Equal(after) {
 		return want.text, !before.Equal(after)
 	}
 
@@ -117,6 +109,15 @@ func (p policy) merge(managed sets.Set[string], want policy) (text string, chang
 		text = string(encoded)
 	}
 	return text, !before.Equal(after)
+}
+
+// canonicalStatements returns the statements in the form in which they are compared.
+func (p policy) canonicalStatements() sets.Set[string] {
+	all := sets.New[string]()
+	for _, st := range p.statements {
+		all.Insert(st.canonical)
+	}
+	return all
 }
 
 // grant lets a user read, write and delete a bucket's objects, but not configure or delete the

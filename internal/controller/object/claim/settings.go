@@ -1,6 +1,7 @@
 package claim
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"reflect"
@@ -62,8 +63,8 @@ func parseConfig(values map[string]string, allowed []string, granted bool, inher
 	for _, problem := range problems {
 		if problem.Unknown {
 			parsed.ignored = append(parsed.ignored, configField+problem.String())
-		} else if err == nil {
-			err = kit.Terminal(configField+problem.Key, "%s; %s", problem.Problem, problem.Hint)
+		} else {
+			err = cmp.Or(err, kit.Terminal(configField+problem.Key, "%s; %s", problem.Problem, problem.Hint))
 		}
 	}
 

@@ -76,7 +76,7 @@ func (s *state) readSharers(ctx context.Context, from client.Reader) error {
 
 // readUserBuckets sets s.userBuckets.
 func (s *state) readUserBuckets(ctx context.Context, store *objectstore.Store) (err error) {
-	if s.user != nil && s.userIsGenerated() {
+	if s.hasGeneratedUser() {
 		s.userBuckets, err = store.Admin.ListUsersBuckets(ctx, s.User)
 	}
 	return err
@@ -146,7 +146,7 @@ func (s state) reclaim() kit.Plan {
 	// Claims with the same bucketOwner share one statement, which goes with the last of them.
 	case s.policy.has(s.User) && !sharesUser:
 		plan.Do = s.revokeGrant()
-	case s.user == nil || !s.userIsGenerated():
+	case !s.hasGeneratedUser():
 		return kit.Plan{} // the user is gone, or was not created for the claim
 	case len(s.userBuckets) > 0:
 		plan.Do = rgwuser.Revoke(s.user) // the user stays as the owner of its buckets, but the tenant's key stops working

@@ -198,7 +198,7 @@ func (s state) ownsBudget() bool { return s.budget != nil && len(s.budget.OwnerR
 
 // unavailable returns a wait while no gateway pod is ready.
 func (s state) unavailable() *kit.Wait {
-	if s.deployment == nil || s.deployment.Status.ReadyReplicas > 0 {
+	if !s.gatewaysAreDown() {
 		return nil
 	}
 
@@ -214,10 +214,15 @@ func (s state) unavailable() *kit.Wait {
 // have lost their pools, are reported with that cause instead.
 func (s state) outage() *kit.Wait {
 	hasOtherCause := s.stepDownWait != nil || s.lossWait != nil
-	if hasOtherCause || s.deployment == nil || s.deployment.Status.ReadyReplicas > 0 {
+	if hasOtherCause || !s.gatewaysAreDown() {
 		return nil
 	}
 
 	gateways := daemons.Service{Owner: s.Store, Deployments: []*appsv1.Deployment{s.deployment}, Pods: s.pods}
 	return gateways.Outage(s.now, ReasonNoGateway, "no gateway serves S3")
+}
+
+// gatewaysAreDown reports whether the store has a Deployment, and none of its pods is ready.
+func (s state) gatewaysAreDown() bool {
+	return s.deployment != nil && s.deployment.Status.ReadyReplicas == 0
 }

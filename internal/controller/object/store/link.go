@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -115,16 +116,11 @@ func (l link) reach(ctx context.Context, stores *objectstore.Opener, endpoints [
 
 // authenticatedEndpoints returns the endpoints that use HTTPS with a verified certificate. Only their replies can be trusted,
 // because the realm's key signs requests but not replies.
-func (l link) authenticatedEndpoints(endpoints []string) (verified []string) {
+func (l link) authenticatedEndpoints(endpoints []string) []string {
 	if objectstore.ParseConnection(ptr.Deref(l.secret, corev1.Secret{}).Data).InsecureSkipVerify {
 		return nil
 	}
-	for _, endpoint := range endpoints {
-		if strings.HasPrefix(endpoint, "https://") {
-			verified = append(verified, endpoint)
-		}
-	}
-	return verified
+	return slices.DeleteFunc(slices.Clone(endpoints), func(endpoint string) bool { return !strings.HasPrefix(endpoint, "https://") })
 }
 
 const multisiteGuide = "guides/object-multisite.md"

@@ -176,6 +176,11 @@ func (s storage) memberStores() (stores []*cephv1.CephObjectStore) {
 	return stores
 }
 
+// syncingStores returns the member stores whose gateways take part in the sync.
+func (s storage) syncingStores() []*cephv1.CephObjectStore {
+	return slices.DeleteFunc(s.memberStores(), func(store *cephv1.CephObjectStore) bool { return store.Spec.Gateway.DisableMultisiteSyncTraffic })
+}
+
 const adminPath = "/admin/user?uid=" + objectstore.AdminUser
 
 // observeMasterAdmin asks the master zone for the operator's user while a secondary zone lacks it.

@@ -54,11 +54,14 @@ func (s state) nameTaken() bool {
 		return true
 	}
 
-	if s.realm == nil || s.realm.Committed() != nil {
+	if !s.missingFromPeriod() {
 		return false
 	}
 	return s.realm.Master() != nil || len(s.realm.Peers(name)) > 0 // Ceph has a realm of this name with other zones
 }
+
+// missingFromPeriod reports whether the realm has been read, and its period lacks the store's zone.
+func (s state) missingFromPeriod() bool { return s.realm != nil && s.realm.Committed() == nil }
 
 // operable reports whether the spec is valid, and the store's pools or its CephObjectZone can be used.
 func (s state) operable() bool {
@@ -67,7 +70,7 @@ func (s state) operable() bool {
 	}
 
 	// A store that is deleted before its zone is in a period is not set up any further.
-	abandoned := s.deleting() && s.realm != nil && s.realm.Committed() == nil
+	abandoned := s.deleting() && s.missingFromPeriod()
 	return len(s.Config.Problems) == 0 && s.poolsExist() && !refused(s.unusablePools()) && !abandoned
 }
 
@@ -116,8 +119,7 @@ func (s state) canServe() bool {
 	}
 
 	metadataExists := s.poolExists(rgw.RootPool) && s.poolExists(s.record.DomainRoot.Pool())
-	missingFromPeriod := s.realm != nil && s.realm.Committed() == nil
-	if !metadataExists || missingFromPeriod || len(s.Config.Problems) > 0 {
+	if !metadataExists || s.missingFromPeriod() || len(s.Config.Problems) > 0 {
 		return false
 	}
 	// A change that is refused may last, so the gateways are managed meanwhile. For one that is being applied, they wait.

@@ -271,8 +271,8 @@ func (s zoneState) endpoints() []string {
 
 	all := sets.New[string]()
 	onceReady := sets.New[string]()
-	for _, store := range s.memberStores() {
-		if store.Spec.Gateway.DisableMultisiteSyncTraffic || !objectstore.Serves(store, "admin") {
+	for _, store := range s.syncingStores() {
+		if !objectstore.Serves(store, "admin") {
 			continue
 		}
 

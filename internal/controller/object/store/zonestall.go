@@ -138,10 +138,8 @@ func (c *zoneController) measureWithoutGateway(ctx context.Context, observed *zo
 
 // syncingDeployments returns the sorted names of the Deployments whose gateways sync the zone.
 func (s storage) syncingDeployments() (deployments []string) {
-	for _, store := range s.memberStores() {
-		if !store.Spec.Gateway.DisableMultisiteSyncTraffic {
-			deployments = append(deployments, spec.DeploymentName(store))
-		}
+	for _, store := range s.syncingStores() {
+		deployments = append(deployments, spec.DeploymentName(store))
 	}
 	slices.Sort(deployments)
 	return deployments

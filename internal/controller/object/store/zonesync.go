@@ -183,10 +183,7 @@ var (
 // without sync traffic cannot tell.
 func (c *zoneController) localGateway(ctx context.Context, observed *zoneState) (gateway rgw.Gateway, _ error) {
 	problem := errNoGateway
-	for _, member := range observed.memberStores() {
-		if member.Spec.Gateway.DisableMultisiteSyncTraffic {
-			continue
-		}
+	for _, member := range observed.syncingStores() {
 		store, err := c.stores.Open(ctx, client.ObjectKeyFromObject(member))
 		if kit.WaitsFor(err, objectstore.ReasonNotReady) {
 			problem = errNotConnected
