@@ -96,13 +96,13 @@ sections:
       limits: A new installation, never a migration from Rook
     - name: "[Migration from Rook](getting-started/migrate-from-rook.md) 1.14 to 1.21, and back"
       tests: TestSwitchFromRook test/migrate/TestGuide test/migrate/TestAdoptEveryKind test/migrate/TestAdoptReleases test/migrate/TestRebuildAfterSwitch
-      limits: "[Rook 1.19 and 1.20, built from source](development/counterparts.md#builds-from-source), and the present guide only with 1.20. Other releases, object stores and plain manifests only in simulation. Never with Helm 3, Flux or Argo CD, or through the intermediate releases of ceph-csi. OSDs with keys in a KMS and stretch clusters only in simulation. Rook's side of the [differences](reference/differences.md) was not run."
+      limits: "[Rook 1.17, 1.19 and 1.20, built from source](development/counterparts.md#builds-from-source), and the present guide only with 1.17 and 1.20. Other releases, object stores and plain manifests only in simulation. Never with Helm 3, Flux or Argo CD, or through the intermediate releases of ceph-csi. OSDs with keys in a KMS and stretch clusters only in simulation. Rook's side of the [differences](reference/differences.md) was not run."
     - name: Adoption takes no [unused disk](getting-started/migrate-from-rook.md#unused-disks) without consent
       tests: test/migrate/TestAdoptionTakesNoDisk
     - name: "[Taking over the CSI pods](reference/migration.md#the-csi-takeover) of Rook 1.14 to 1.19"
-      tests: TestCSITakeover
+      tests: TestCSITakeover TestSwitchFromRook
       since: 2027-01-01T11:00:00Z
-      limits: RBD with the stand-in, in workloads modeled on Rook 1.17; the rest only in simulation
+      limits: RBD and CephFS from Rook 1.17, with ceph-csi v3.17 before and after; the rest only in simulation
     - name: "[Upgrades of Castellan](operations/upgrading.md#upgrade-the-operator) and the way back, the small node image"
       tests: TestSelfUpgrade TestSelfUpgradeFromTemplates TestSelfUpgradeWithFlux TestRelease
       limits: A release that changes a pod template restarts those daemons. No release has raised the version of the stored state yet.
