@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
@@ -60,7 +59,10 @@ func NewResolver(cluster *cephv1.ClusterSpec, nodes []corev1.Node, nameLabel str
 	resolver.root = cmp.Or(given.CrushRoot, "default")
 
 	// The nodes are visited in the order of their names, so that the result does not depend on the order of the list.
-	byName := kube.ByName(nodes)
+	byName := map[string]*corev1.Node{}
+	for i := range nodes {
+		byName[nodes[i].Name] = &nodes[i]
+	}
 	maps.Copy(resolver.bySpecName, byName)
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		node := byName[name]

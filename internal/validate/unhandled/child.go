@@ -49,9 +49,10 @@ func OfChild(obj any) (out []Field) {
 			checkVault("spec.security.s3", "rgw_crypt_sse_s3_vault_", security.ServerSideEncryptionS3.ConnectionDetails, add)
 		}
 
+	//nolint:staticcheck // reports the deprecated field
 	case *cephv1.CephNFS:
 		checkProbeHandler(o.Spec.Server.LivenessProbe, "spec.server.livenessProbe", add)
-		rados := o.Spec.RADOS //nolint:staticcheck // reports the deprecated field
+		rados := o.Spec.RADOS
 		otherPool := rados.Pool != "" && rados.Pool != o.RADOSPool()
 		otherNamespace := rados.Namespace != "" && rados.Namespace != o.RADOSNamespace()
 		add(otherPool || otherNamespace, "spec.rados",
