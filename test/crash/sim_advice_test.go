@@ -106,8 +106,8 @@ func (s *simulation) accepts(cause why.Finding) bool {
 		return false
 	case cause.Reason == follow.Diagnosed && aboutOSD && slices.Contains(s.ceph.RunningOSDs(), o.id):
 		return true // the fake Ceph's clock is ahead of the operator's here, so an OSD that has restarted seems to flap
-	case strings.HasPrefix(cause.Subject, "PersistentVolumeClaim "+appNamespace+"/"):
-		return true // no simulated controller binds the applications' PVCs
+	case strings.HasPrefix(cause.Subject, "PersistentVolumeClaim "+appNamespace+"/"), strings.HasPrefix(cause.Subject, "CSI driver "):
+		return true // the simulation has no CSI driver, so nothing binds the applications' PVCs
 	case s.git != nil && (cause.Reason == loss.Reason || s.finished() == nil):
 		return true // endGit reverts the mistakes in Git, and has rules of its own
 	case slices.ContainsFunc(commandsOf(cause), isConsent):
