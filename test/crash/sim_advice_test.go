@@ -106,8 +106,8 @@ func (s *simulation) accepts(cause why.Finding) bool {
 		return false
 	case cause.Reason == follow.Diagnosed && aboutOSD && slices.Contains(s.ceph.RunningOSDs(), o.id):
 		return true // the fake Ceph's clock is ahead of the operator's here, so an OSD that has restarted seems to flap
-	case strings.HasPrefix(cause.Subject, "PersistentVolumeClaim "+appNamespace+"/"), strings.HasPrefix(cause.Subject, "CSI driver "):
-		return true // the simulation has no CSI driver, so nothing binds the applications' PVCs
+	case strings.Contains(fmt.Sprint(cause.Subject, cause.Affects), "PersistentVolumeClaim "+appNamespace+"/"):
+		return true // the simulation has no CSI driver, so nothing binds the applications' PVCs, and their volumes name no Secrets
 	case s.git != nil && (cause.Reason == loss.Reason || s.finished() == nil):
 		return true // endGit reverts the mistakes in Git, and has rules of its own
 	case slices.ContainsFunc(commandsOf(cause), isConsent):
@@ -166,13 +166,6 @@ func (s *simulation) handFor(cause why.Finding) follow.Hand {
 	for _, command := range commandsOf(cause) {
 		if hand := s.handForCommand(command); hand != nil {
 			return hand
-		}
-	}
-
-	// The steps for a crashing mon only read its log. The line below them says what keeps the operator from replacing it.
-	for _, step := range cause.TipSteps {
-		if endsOwnHold.MatchString(step.Command) {
-			return func(a follow.Advice) error { return a.Run(step.Command) }
 		}
 	}
 
