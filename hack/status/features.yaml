@@ -7,8 +7,8 @@
 #   unproven  The tests replace something essential with a stand-in, so the row never says "Works".
 #   missing   The feature is not implemented.
 
-# When the release candidate, 206d06e1, was committed. A feature whose tests last passed before then is "Passed earlier".
-candidate: 2027-01-04T16:49:13Z
+# When the release candidate, 2fc20ff5, was committed. A feature whose tests last passed before then is "Passed earlier".
+candidate: 2027-01-08T20:08:12Z
 
 sections:
 - title: Cluster
