@@ -66,7 +66,7 @@ func (s *rookSwitch) processes(t *testing.T, programs []operatorProgram) (all []
 
 const (
 	// measuredAge is how old the pods are when a measurement begins. It leaves either operator time to finish its work.
-	measuredAge = 210 * time.Second
+	measuredAge = 4 * time.Minute
 	// idleTime is how long an idle cluster is measured. It is a multiple of the periods of Rook's checks, 45 and 60 seconds.
 	idleTime = 3 * time.Minute
 	// measuredPool is the pool that each operator creates before it is measured.
