@@ -29,26 +29,26 @@ func (s driverState) report(plan *kit.Plan, driver *csiv1.Driver, desired *layou
 	s.setPodCounts(status)
 
 	var pending []string
-	addIfPending := func(name string, count *csiv1.PodCount) {
-		if count == nil {
+	addIfPending := func(name string, count *csiv1.PodCount, live, desired kit.Object) {
+		switch {
+		case count == nil:
 			pending = append(pending, name+" is being created")
-		} else if !count.Complete() {
+		case !count.Complete():
 			pending = append(pending, fmt.Sprintf("%s: %d of %d pods available, %d up to date", name, count.Available, count.Desired, count.Updated))
+		// The count was observed before this plan is applied. Ready would tell those who wait for an edit that it has taken effect.
+		case getsOtherPods(live, desired):
+			pending = append(pending, name+" is being updated")
 		}
 	}
-	addIfPending("controller", status.ControllerPlugin)
-	addIfPending("node plugin", status.NodePlugin)
-	if s.addons != nil {
-		addIfPending("node plugin csi-addons", status.NodePluginAddons)
+	addIfPending("controller", status.ControllerPlugin, s.deployment, desired.Deployment)
+	addIfPending("node plugin", status.NodePlugin, s.daemonSet, desired.DaemonSet)
+	if desired.AddonsDaemonSet != nil {
+		addIfPending("node plugin csi-addons", status.NodePluginAddons, s.addons, desired.AddonsDaemonSet)
 	}
 
 	if len(pending) == 0 {
-		// The counts were observed before this plan is applied. Ready would tell those who wait for an edit that it has taken effect.
-		if !getsOtherPods(s.deployment, desired.Deployment) && !getsOtherPods(s.daemonSet, desired.DaemonSet) {
-			status.Message = "all pods are running"
-			return
-		}
-		pending = []string{"the pods are being updated"}
+		status.Message = "all pods are running"
+		return
 	}
 
 	wait := &kit.Wait{Reason: ReasonRollingOut, Message: strings.Join(pending, "; "), For: 30 * time.Second}

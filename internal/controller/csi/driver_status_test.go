@@ -1,6 +1,7 @@
 package csi
 
 import (
+	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -14,6 +15,7 @@ import (
 func TestDriverIsNotReadyBeforeAnEditReachesItsPods(t *testing.T) {
 	controller := csiv1.DriverSpec{ControllerPlugin: &csiv1.ControllerPluginSpec{ServiceAccountName: new("other")}}
 	node := csiv1.DriverSpec{NodePlugin: &csiv1.NodePluginSpec{ServiceAccountName: new("other")}}
+	addons := csiv1.DriverSpec{NodePlugin: &csiv1.NodePluginSpec{ContainerExtraArgs: map[string][]string{"csi-addons": {"--other"}}}}
 	for name, tc := range map[string]struct {
 		edited           csiv1.DriverSpec
 		paused, wantWait bool
@@ -21,10 +23,11 @@ func TestDriverIsNotReadyBeforeAnEditReachesItsPods(t *testing.T) {
 		"no edit":           {},
 		"controller plugin": {edited: controller, wantWait: true},
 		"node plugin":       {edited: node, wantWait: true},
+		"csi-addons":        {edited: addons, wantWait: true},
 		"paused workload":   {edited: node, paused: true},
 	} {
 		ctl := &driverController{}
-		driver := &csiv1.Driver{Namespace: "ns", Name: "rbd.csi.ceph.com"}
+		driver := &csiv1.Driver{Namespace: "ns", Name: "rbd.csi.ceph.com", Spec: csiv1.DriverSpec{DeployCsiAddons: new(true)}}
 		state := driverState{nodeCount: 3, opt: Options{OperatorImage: "castellan"}}
 		for _, obj := range ctl.Plan(driver, state).Apply {
 			switch workload := obj.(type) {
@@ -35,7 +38,11 @@ func TestDriverIsNotReadyBeforeAnEditReachesItsPods(t *testing.T) {
 			case *appsv1.DaemonSet:
 				workload.Status = appsv1.DaemonSetStatus{DesiredNumberScheduled: 3, UpdatedNumberScheduled: 3, NumberAvailable: 3}
 				workload.Annotations[names.AppliedHashAnnotation] = "applied"
-				state.daemonSet = workload
+				if strings.HasSuffix(workload.Name, "-csi-addons") {
+					state.addons = workload
+				} else {
+					state.daemonSet = workload
+				}
 			}
 		}
 		if tc.paused {
@@ -43,6 +50,7 @@ func TestDriverIsNotReadyBeforeAnEditReachesItsPods(t *testing.T) {
 		}
 
 		driver.Spec = tc.edited
+		driver.Spec.DeployCsiAddons = new(true)
 		if wait := ctl.Plan(driver, state).Wait; (wait != nil) != tc.wantWait {
 			t.Errorf("%s: the plan waits for %v, want a wait: %t", name, wait, tc.wantWait)
 		}
