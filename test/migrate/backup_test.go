@@ -226,6 +226,14 @@ func TestBackupOfEveryKind(t *testing.T) {
 
 	b.equal("files", 1, len(must(os.ReadDir(b.dir))))
 
+	// A file that another run writes in the meantime stays too.
+	contested := filepath.Join(t.TempDir(), "contested")
+	b.store.Fail(func(string, string, types.NamespacedName) error { return os.WriteFile(contested, []byte("other"), 0o600) })
+	_, err = backupcmd.Write(ctx, b.plugin, plugin.Target{Namespace: ns}, contested, []string{b.key.Recipient().String()})
+	b.store.Fail(nil)
+	b.fails(err, "exists, and a backup replaces no file")
+	b.equal("the other run's file", "other", string(must(os.ReadFile(contested))))
+
 	// verify lists what has changed since the backup.
 	b.check(config.SetKey("dm-crypt/osd/1/luks", []byte("second-passphrase")).Do(ctx, b.ceph))
 	b.check(auth.CreatePending("osd.1").Do(ctx, b.ceph))

@@ -52,11 +52,6 @@ func Write(ctx context.Context, p *plugin.Plugin, target plugin.Target, file str
 		return plugin.Outcome{}, fmt.Errorf("--recipient %w", err)
 	}
 
-	// If the cluster were lost and created again, the same command would overwrite the only backup with one of the empty cluster.
-	if _, err := os.Lstat(file); err == nil {
-		return plugin.Outcome{}, fmt.Errorf("%s exists, and a backup replaces no file: choose another name", file)
-	}
-
 	archive, err := collectBackup(ctx, p, target)
 	if err != nil {
 		return plugin.Outcome{}, err
@@ -71,11 +66,25 @@ func Write(ctx context.Context, p *plugin.Plugin, target plugin.Target, file str
 	if err := errors.Join(backup.Write(temporary, archive, recipients...), temporary.Sync(), temporary.Close()); err != nil {
 		return plugin.Outcome{}, fmt.Errorf("writing %s: %w", file, err)
 	}
-	if err := os.Rename(temporary.Name(), file); err != nil {
+	if err := renameToNew(temporary.Name(), file); err != nil {
 		return plugin.Outcome{}, err
 	}
 
 	return plugin.Done("wrote %s: %s, with %s", file, archive, contents(archive)), nil
+}
+
+// renameToNew renames a backup, unless the new name is taken. If the cluster were lost and created again, the same command
+// would otherwise overwrite the only backup with one of the empty cluster.
+// It claims the name with an empty file, because a hard link would fail on FAT and on many network shares.
+func renameToNew(from, to string) error {
+	claim, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // the user names the file
+	if errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("%s exists, and a backup replaces no file: choose another name", to)
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(claim.Close(), os.Rename(from, to))
 }
 
 // contents says how many OSDs, volumes and bucket claims a backup has.
