@@ -101,22 +101,22 @@ func TestReportThatCephRefutesIsDropped(t *testing.T) {
 	}
 }
 
-func TestWhoWaitsForTheBudgetIsAnEffect(t *testing.T) {
+// The problem has nothing to do with the budget, like the mon that a drain has evicted before it waits for a recovery.
+func TestStatusSaysWhoWaitsForTheBudgetBesideAProblem(t *testing.T) {
 	w := newWorld(t)
-	w.sim.Break("osd.1", true)
+	w.sim.Break("mon.b", true)
 	w.react()
+	w.report(cephv1.Problem{Type: names.ComponentMon, Reason: "MonOutOfQuorum", Severity: cephv1.Blocked, Subject: "mon.b", Message: "mon b is not in quorum"})
 	closed := cephv1.Problem{Type: names.ComponentDisruption, Reason: budget.ReasonOSD, Severity: cephv1.Waiting}
 
-	closed.Message = "no OSD may be evicted: osd.1 is down"
+	closed.Message = "no OSD may be evicted: PGs are not healthy"
 	w.report(closed)
-	if answer := w.answerAbout("cluster"); strings.Contains(answer, "may be evicted") {
-		t.Errorf("want nothing about a budget that nobody waits for:\n%s", answer)
-	}
+	w.statusMatchesButNot("has 1 problem", "may be evicted")
 
-	closed.Subject = "osd.1"
+	closed.Subject = "the drain of node n3"
 	closed.Message = "waiting: the drain of node n3; " + closed.Message
 	w.report(closed)
-	w.contains(w.answerAbout("cluster"), "waiting: the drain of node n3; no OSD may be evicted")
+	w.statusMatches("(?s)has 1 problem.*Disruptions +waiting: the drain of node n3; no OSD may be evicted: PGs are not healthy")
 }
 
 // The pod of osd.2 keeps failing while its replacement waits for a new volume.

@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -177,7 +178,7 @@ func (v View) healthField(reported *cephv1.CephStatus) display.Field {
 	return field
 }
 
-// daemonFields returns the numbers of mons, OSDs and PGs that are in service.
+// daemonFields returns the numbers of mons, OSDs and PGs that are in service, and what is stopping daemons or waits to.
 func (v View) daemonFields() (fields []display.Field) {
 	if !v.figuresAreCurrent() {
 		return nil
@@ -196,6 +197,16 @@ func (v View) daemonFields() (fields []display.Field) {
 	}
 	if v.Recovery != nil {
 		fields = append(fields, display.Field{Label: "Recovery", Value: v.Recovery.line()})
+	}
+	return append(fields, v.budgetFields()...)
+}
+
+// budgetFields says who holds the disruption budget and who waits for it, if anyone does. That cannot be left to the effects of a
+// cause: a drain usually waits for a recovery, which is not listed beside a problem such as the cordon of the drained node.
+func (v View) budgetFields() (fields []display.Field) {
+	isUnwanted := func(report cephv1.Problem) bool { return report.Subject == "" }
+	for _, report := range slices.DeleteFunc(kube.ProblemsOf(v.Cluster, names.ComponentDisruption), isUnwanted) {
+		fields = append(fields, display.Field{Label: "Disruptions", Value: report.Message})
 	}
 	return fields
 }

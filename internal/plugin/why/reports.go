@@ -183,10 +183,8 @@ func (q *inquiry) reportFinding(cl *cephv1.CephCluster, r cephv1.Problem) *Findi
 // effectOfReport says how a report appears among the effects of its cause.
 func effectOfReport(r cephv1.Problem) effect {
 	switch {
-	case isSummary(r), ofType(names.ConditionOSDsUp, names.ConditionOSDReplacement, names.ConditionOSDRemoval)(r):
+	case isSummary(r), ofType(names.ConditionOSDsUp, names.ConditionOSDReplacement, names.ConditionOSDRemoval, names.ComponentDisruption)(r):
 		return effect{hidden: true} // they retell their cause, or name OSDs that are listed themselves
-	case r.Type == names.ComponentDisruption:
-		return effect{hidden: r.Subject == ""} // if nobody holds the budget or waits for it, the report only retells its cause
 	case r.Reason == rollout.ReasonOrder:
 		return effect{message: "not upgraded yet"}
 	case r.Reason == rollout.ReasonNotRecovered:
