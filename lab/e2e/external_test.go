@@ -171,7 +171,8 @@ func (c consumer) testPlugin(t *testing.T) {
 		t.Errorf("the status must know the provider's health:\n%s", out)
 	}
 	t.Log(sh.expect(t, plugin+"health -o wide", 0, "Ceph: HEALTH_"))
-	t.Log(sh.run(t, "COLUMNS=1000 "+plugin+"why -o wide sc/ceph-rbd-east >why || true", "cat why", "grep -E '^unknown +Secret .*verify tries it' why", "! grep -E '^ok +Secret' why"))
+	t.Log(sh.run(t, "COLUMNS=1000 "+plugin+"why -o wide sc/ceph-rbd-east >why || true", "cat why",
+		"grep -E '^unknown +Secret .*verify` tries it' why", "! grep -E '^ok +Secret' why"))
 
 	c.toolboxScript(t, "ceph osd set noscrub")
 	defer c.toolboxScript(t, "ceph osd unset noscrub")
