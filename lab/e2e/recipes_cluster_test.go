@@ -220,10 +220,7 @@ func mountOnTaintedNode(r *reader) {
 	const node = kernelnode.SecondName
 	r.cleanUp("kubectl taint node " + node + " dedicated-")
 
-	// These are the tolerations of an older driver.
-	r.setValues(driversValuesFile, "operatorConfig: {driverSpecDefaults: {nodePlugin: {tolerations: [{key: other, operator: Exists}]}}}")
-	r.run("kubectl -n rook-ceph wait daemonset/rook-ceph.rbd.csi.ceph.com-nodeplugin --for=jsonpath={.spec.template.spec.tolerations[0].key}=other")
-
+	// The installation's values list a toleration, so the node plugins tolerate no other taint, like those of an older driver.
 	// The deletion stands for an update of the driver, or for a node that has joined with its taint.
 	r.run("kubectl taint node " + node + " dedicated=gpu:NoSchedule\n" +
 		"kubectl -n rook-ceph delete pods -l app=rook-ceph.rbd.csi.ceph.com-nodeplugin --field-selector spec.nodeName=" + node)
