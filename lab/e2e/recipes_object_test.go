@@ -79,7 +79,7 @@ func (r *reader) photosClaim(more string) string {
 }
 
 // purgePhotos runs after a recipe has deleted its claims, so that the next one does not get their bucket back.
-const purgePhotos = `while test -n "$(kubectl get obc -A -o name --field-selector=metadata.name=photos)"; do sleep 1; done
+const purgePhotos = `while test -n "$(kubectl -n shop get obc -o name --field-selector=metadata.name=photos)"; do sleep 1; done
 kubectl castellan -n shop bucket purge --all --confirm yes-really-delete`
 
 // startPhotos claims a bucket, starts an application with it, and uploads cat.jpg.
