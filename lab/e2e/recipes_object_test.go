@@ -124,7 +124,9 @@ func limitBucket(r *reader) {
 	const uploadMore = "head -c 100K /dev/urandom >$RANDOM.raw; s3 move --include='*.raw' . :s3:$BUCKET_NAME"
 	r.apply(r.photosClaim(r.block("maxSize", "50Gi", "1Mi")))
 	r.why("-n shop obc/photos", "No problem found")
-	r.refused(app.script("for i in $(seq 20); do "+uploadMore+"; done"), "QuotaExceeded")
+
+	// Each of the two gateways counts for itself, and may accept ten uploads.
+	r.refused(app.script("for i in $(seq 25); do "+uploadMore+"; done"), "QuotaExceeded")
 
 	r.obey(r.expect(r.block("why"), "bucket claim shop/photos.* used up"), "patch obc")
 	r.await(app.script(uploadMore), "")
@@ -229,8 +231,9 @@ func createObjectUser(r *reader) {
 	asUser := func(script string) string { return app.script("url=" + endpoint + "\n" + script) }
 	r.run(asUser("s3 mkdir --s3-no-check-bucket=false :s3:shop-backup; head -c 1M /dev/zero >large; s3 copy large :s3:shop-backup"))
 
-	const uploadMore = "s3 copy large :s3:shop-backup/again"
-	r.refused(asUser(uploadMore), "QuotaExceeded")
+	// The second gateway has not counted that upload, and may accept one more.
+	const uploadMore = "s3 copy large :s3:shop-backup/$RANDOM"
+	r.refused(asUser(uploadMore+"; "+uploadMore), "QuotaExceeded")
 	r.why("-n shop cephobjectstoreuser/shop-backup", "used up.*raise spec.quotas.maxSize")
 	r.apply(r.block("kind: CephObjectStoreUser"))
 	r.await(asUser(uploadMore), "")
