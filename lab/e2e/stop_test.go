@@ -225,7 +225,7 @@ func (s *stopLab) maintenance(t *testing.T) {
 	if last := s.kubectl(t, "get", "configmap", "rook-ceph-mon-endpoints", "-o", "jsonpath={.data.maxMonId}"); last != "2" {
 		t.Errorf("a mon failover has begun: maxMonId is %s", last)
 	}
-	s.castellan(t, "status", "", "(?s)not replaced during the node maintenance.*Maintenance +the mons of "+node)
+	s.castellan(t, "status", "", "(?s)not replaced during the node maintenance.*Maintenance +node/"+node+": the mons of "+node)
 	s.lab.Node(t, node, control.Start)
 	s.lab.MustKubectl(t, s.guide(t, "kubectl uncordon node2", node)...)
 	s.castellan(t, "node maintenance stop node2", node, "no longer in maintenance")
