@@ -155,8 +155,27 @@ func memory(t testing.TB, when string, p process) {
 	measured(t, when+"/rss-without-files-MB", fmt.Sprintf("%.1f", float64(p.anon)/(1<<20)))
 }
 
+// untilDrainsAllowed waits until the mons' and the OSDs' PDBs allow an eviction. The operator opens them a few seconds after
+// the cluster has become healthy, so a comparison of objects has to wait for that.
+func (c *cluster) untilDrainsAllowed(t testing.TB) {
+	t.Helper()
+	testlab.Until(t, stepTimeout, "a mon and an OSD may be evicted", func(ctx context.Context) error {
+		for _, name := range []string{"rook-ceph-mon-pdb", "rook-ceph-osd"} {
+			pdb, err := c.lab.Kube().PolicyV1().PodDisruptionBudgets(ceph.Namespace).Get(ctx, name, metav1.GetOptions{})
+			if err != nil {
+				return err
+			}
+			if pdb.Status.ObservedGeneration != pdb.Generation || pdb.Status.DisruptionsAllowed != 1 {
+				return fmt.Errorf("generation %d of the PDB %s has the status %+v", pdb.Generation, name, pdb.Status)
+			}
+		}
+		return nil
+	})
+}
+
 // testRestart kills an idle operator. It keeps its pod, so not even a device scan follows.
 func testRestart(t *testing.T, c *cluster) {
+	c.untilDrainsAllowed(t)
 	c.idle(t, stepTimeout)
 	before := c.objects(t, desiredState)
 	old, err := c.operatorProcess(t.Context())
@@ -328,6 +347,7 @@ func testMonUpdate(t *testing.T, c *cluster) {
 
 // testDeleteOSDPod lets Kubernetes alone bring an OSD back.
 func testDeleteOSDPod(t *testing.T, c *cluster) {
+	c.untilDrainsAllowed(t)
 	before := c.objects(t, desiredState)
 	pods, err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).List(t.Context(), metav1.ListOptions{LabelSelector: "app=rook-ceph-osd,ceph-osd-id=0"})
 	if err != nil || len(pods.Items) != 1 {
@@ -368,9 +388,12 @@ func testDeleteOSDPod(t *testing.T, c *cluster) {
 	measured(t, "osd-pod-deleted/until-up", time.Since(begun))
 	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	measured(t, "osd-pod-deleted/until-clean", time.Since(begun))
+	c.untilDrainsAllowed(t)
 	after := c.objects(t, desiredState)
-	// Ignore the OSD's pods, which Kubernetes recreates.
-	own := func(name, _ string) bool { return strings.HasPrefix(name, "pods/rook-ceph-osd-0-") }
+	// Ignore the OSD's pods, which Kubernetes recreates, and the OSDs' PDB, which the operator closes while the OSD is down.
+	own := func(name, _ string) bool {
+		return strings.HasPrefix(name, "pods/rook-ceph-osd-0-") || name == "poddisruptionbudgets/rook-ceph-osd"
+	}
 	for name := range before {
 		if own(name, "") {
 			delete(before, name)
