@@ -10,6 +10,7 @@ import (
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
@@ -30,7 +31,7 @@ func TestDriverPodIsDiagnosed(t *testing.T) {
 		if err := (&driverController{live: api.Client()}).observePods(t.Context(), driver, &state); err != nil {
 			t.Fatal(err)
 		}
-		state.report(&kit.Plan{}, driver, nil)
+		state.report(&kit.Plan{}, driver, &layout.Objects{})
 		if strings.Contains(driver.Status.Message, "ErrImagePull (remedy: check spec.imageSet") != wantDiagnosis {
 			t.Errorf("the message is %q, want it to explain ErrImagePull: %t", driver.Status.Message, wantDiagnosis)
 		}
@@ -62,7 +63,7 @@ func TestCrashingNodePluginsAreNoRollout(t *testing.T) {
 		t.Fatal(err)
 	}
 	var plan kit.Plan
-	state.report(&plan, driver, nil)
+	state.report(&plan, driver, &layout.Objects{})
 
 	if plan.Wait.Reason != ReasonPodsFailing || !plan.Wait.NeedsPerson() || !strings.Contains(plan.Wait.Message, crash.Message) {
 		t.Errorf("the wait is %+v, want it blocked by PodsFailing with the driver's error", plan.Wait)

@@ -47,6 +47,7 @@ func TestDriverIsNotReadyBeforeAnEditReachesItsPods(t *testing.T) {
 		}
 		if tc.paused {
 			state.daemonSet.Labels = map[string]string{names.DoNotReconcileLabel: "true"}
+			state.addons.Labels = state.daemonSet.Labels
 		}
 
 		driver.Spec = tc.edited
