@@ -70,8 +70,8 @@ func checksum(seed maphash.Seed, v reflect.Value, depth int) (sum uint64) {
 		if v.Type() == reflect.TypeFor[apiresource.Quantity]() {
 			return checksum(seed, v.Field(0), depth) // formatting a Quantity caches the text in it
 		}
-		for _, field := range v.Fields() {
-			sum = sum*prime + checksum(seed, field, depth)
+		for i := range v.NumField() { //nolint:modernize // Fields also describes each field, which doubles the time of a scenario
+			sum = sum*prime + checksum(seed, v.Field(i), depth)
 		}
 	case reflect.Slice, reflect.Array:
 		for i := range v.Len() {
