@@ -125,7 +125,9 @@ func TestAdoptEveryKind(t *testing.T) {
 		f.expectRookCanRead()
 		f.now = f.now.Add(time.Minute) // the rollout's paxos_propose_interval outlasts it by 30 s
 		f.reconcile()
-		f.equal("settings in the mons' database", options, must(config.New(f.ceph).Dump(t.Context())))
+		want := optionValues(options)
+		want["global mon_target_pg_per_osd"] = "250" // or the new release's autoscaler would let no pool grow
+		f.equal("settings in the mons' database", want, optionValues(must(config.New(f.ceph).Dump(t.Context()))))
 	})
 }
 

@@ -468,6 +468,8 @@ func TestOnlyADeadDiskNeedsNoConsent(t *testing.T) {
 					step.requestReplacement(2),
 					step.wantPhase(2, readyForSwap, "pull the disk"),
 					step.wantNoNoout(),
+					step.waitAMinute(), // Ceph now marks the OSD out, ten minutes after it went down
+					step.wantPhase(2, readyForSwap, "pull the disk"),
 				),
 			),
 		},

@@ -49,7 +49,7 @@ func (stepBuilder) createPVOnFirstDisk(node string) kittest.Act {
 // wipeAsAdvised runs the wipefs command in an OSD's status.
 func (stepBuilder) wipeAsAdvised(id int, node string) kittest.Act {
 	return step.act("the user wipes the disk as advised", func(ctx context.Context, env *testEnv) error {
-		command := regexp.MustCompile("`wipefs --all (\\S+)`").FindStringSubmatch(env.replacementStatus(ctx, id))
+		command := regexp.MustCompile(`: wipefs --all ([^\s;)]+)`).FindStringSubmatch(env.replacementStatus(ctx, id))
 		if command == nil {
 			return fmt.Errorf("osd.%d is in %q, want a wipefs command", id, env.replacementStatus(ctx, id))
 		}

@@ -192,7 +192,7 @@ func TestRemovalCases(t *testing.T) {
 			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
 				step.requestWithValue(spec.Remove, "yes-really-remove-osd-4", 3),
-				step.wantInStatus("OSDRemoval=False Refused: osd.3: the annotation castellan.ceph.io/remove-osd"),
+				step.wantInStatus("OSDRemoval=False Refused: the annotation castellan.ceph.io/remove-osd of osd.3"),
 				step.wantOSDs(osdCount{total: 6, in: 6}),
 			},
 		},

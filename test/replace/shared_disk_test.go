@@ -42,7 +42,7 @@ func TestTwoOSDsOnADisk(t *testing.T) {
 		}),
 	)
 
-	if n := env.countEvents(spec.Name(0), "OSDReplaceRefused", "its own annotation"); n != 1 {
+	if n := env.countEvents(spec.Name(0), "OSDReplaceRefused", "osd replace 0 1"); n != 1 {
 		t.Errorf("the refusal was reported %d times, want once: %v", n, env.events)
 	}
 }
