@@ -228,7 +228,9 @@ func TestBackupOfEveryKind(t *testing.T) {
 
 	// A file that another run writes in the meantime stays too.
 	contested := filepath.Join(t.TempDir(), "contested")
-	b.store.Fail(func(string, string, types.NamespacedName) error { return os.WriteFile(contested, []byte("other"), 0o600) })
+	b.store.Fail(func(string, string, types.NamespacedName) error {
+		return os.WriteFile(contested, []byte("other"), 0o600)
+	})
 	_, err = backupcmd.Write(ctx, b.plugin, plugin.Target{Namespace: ns}, contested, []string{b.key.Recipient().String()})
 	b.store.Fail(nil)
 	b.fails(err, "exists, and a backup replaces no file")
