@@ -77,7 +77,7 @@ down: $(LAB) ## stop the lab and delete its data
 
 .PHONY: gate qualify-deps
 qualify-deps: test-packages lab binaries csi-standin kubectl-plugin $(TOOLS)/gotestsum
-	@hack/packages jq
+	@hack/packages jq skopeo
 
 QUALIFY = hack/qualify $(TOOLS)/gotestsum
 SHARDS  = $(shell grep -oE '^[0-9]+' hack/suites.txt | uniq)
