@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -192,5 +194,37 @@ func TestMovedDiskWaitsUntilItsOldHostHasRoom(t *testing.T) {
 	s.sim.AddDisk(s.node(3), "sdy")
 	if err := errors.Join(s.annotate(s.ctx, names.RescanAnnotation, "added"), s.wait(15*time.Minute), s.idle(), s.checkCRUSHHosts(mustMatch)); err != nil {
 		t.Errorf("%v\n%s", err, s.conditions())
+	}
+}
+
+// Kubernetes starts the new pod only when the old one has stopped, which a failed node never confirms.
+func TestDiskIsMovedFromAFailedNode(t *testing.T) {
+	s, err := history{shape: shape{Nodes: 3, OSDs: "raw, one disk", Pool: "size 3"}, Order: 1}.begin(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	failed := s.node(3)
+	all := s.osds()
+	o := all[slices.IndexFunc(all, func(o osd) bool { return spec.HostOf(o.Deployment) == failed })]
+
+	s.powerOff(failed)
+	outdatedReport := &corev1.ConfigMap{Namespace: s.ns, Name: spec.StatusMap(failed)}
+	err = errors.Join(s.carry(o, s.node(1), spareBay), s.wait(10*time.Minute), s.client.Delete(s.ctx, outdatedReport), s.wait(5*time.Minute))
+	if err != nil {
+		t.Fatalf("%v\n%s", err, s.log.String())
+	}
+
+	user := s.user()
+	status, err := user.Status(s.ctx)
+	advised := regexp.MustCompile(`kubectl .* delete pod \S+ --force`).FindString(status.Text)
+	if err != nil || advised == "" {
+		t.Fatalf("status does not advise to delete the old pod: %v\n%s", err, status.Text)
+	}
+
+	if err := errors.Join(user.Run(s.ctx, advised), s.wait(5*time.Minute)); err != nil {
+		t.Fatalf("%v\n%s", err, s.log.String())
+	}
+	if !slices.Contains(s.ceph.RunningOSDs(), o.id) {
+		t.Errorf("osd.%d does not run on its new node\n%s", o.id, s.conditions())
 	}
 }

@@ -83,6 +83,23 @@ func (s *DaemonObserved) whyDown(cl *cephv1.CephCluster, id int) *cephv1.Problem
 	return &cephv1.Problem{Severity: cephv1.Waiting, Message: "it is starting"}
 }
 
+// awaitsOldPod reports whether the OSD's disk has moved away from a node that is down. Kubernetes starts the new pod only once the
+// old one has stopped, which that node never confirms.
+func (o downOSD) awaitsOldPod() bool {
+	nodes := o.observed.Nodes
+	return !o.Workload.OnPVC && kube.NodeReady(nodes[o.CurrentDisk().Node]) && !kube.NodeReady(nodes[o.node])
+}
+
+// oldPodProblem leaves the deletion to the user, because a node that is only cut off may still write to a disk that both nodes can reach.
+func (o downOSD) oldPodProblem() cephv1.Problem {
+	return cephv1.Problem{
+		Reason:  spec.ReasonOldPodRemains,
+		Message: fmt.Sprintf("the disk of osd.%d is now in node %s, but its old pod cannot stop on node %s, which is not ready", o.id, o.CurrentDisk().Node, o.node),
+		Remedy: advice.Do("only if %s is off or can no longer reach the disk, delete that pod", o.node).
+			Kubectl(o.cl.Namespace, "delete pod %s --force", o.pod.Name),
+	}
+}
+
 func (o downOSD) nodeAway() *cephv1.Problem {
 	switch {
 	case o.node == "" || kube.NodeReady(o.observed.Nodes[o.node]):

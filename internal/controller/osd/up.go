@@ -58,6 +58,8 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 			add(id, cephv1.Problem{Reason: "OSDPurged", Message: name + " no longer exists in Ceph", Remedy: keepDisk.And(deleteDeployment(cl, id))})
 		case workload.Stopped:
 			add(id, observed.stoppedProblem(cl, id))
+		case len(observed.DownPods[id]) > 0 && observed.downOSD(cl, id).awaitsOldPod():
+			add(id, observed.downOSD(cl, id).oldPodProblem())
 		case slices.Contains(down, id) && workload.Exists():
 			cause := observed.whyDown(cl, id)
 			add(id, cephv1.Problem{Reason: "OSDDown", Severity: cause.Severity, Message: name + " went down"}.Because(cause))

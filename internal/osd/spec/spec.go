@@ -63,6 +63,9 @@ const ReasonDeviceMissing = "DeviceMissing"
 // that need a device scan but cannot accept pods. It blocks nothing else.
 const ReasonNodeUnavailable = "StorageNodeUnavailable"
 
+// ReasonOldPodRemains is the reason of an OSD whose disk has left a failed node, on which its pod cannot stop.
+const ReasonOldPodRemains = "OldPodRemains"
+
 // Bootstrap returns the Ceph user that prepares OSDs. Rook deletes it after each use.
 func Bootstrap() cephx.User {
 	return cephx.User{Entity: "client.bootstrap-osd", Secret: BootstrapSecret, Caps: auth.Caps{"mon": "allow profile bootstrap-osd"}}

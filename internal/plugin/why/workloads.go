@@ -372,6 +372,7 @@ func (q *inquiry) podProblem(f *Finding, pod *corev1.Pod) {
 	}
 	if id := pod.Labels[names.OSDIDLabel]; id != "" && !f.InProgress {
 		q.withDiskOfOSD(f, pod, id)
+		f.needs(q.explained(pod.Namespace, ofType(names.ConditionOSDsUp), withReasons(osdspec.ReasonOldPodRemains), about("osd."+id))...)
 	}
 
 	f.needs(q.troubledNode(pod))
