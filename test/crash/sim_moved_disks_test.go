@@ -199,7 +199,7 @@ func TestMovedDiskWaitsUntilItsOldHostHasRoom(t *testing.T) {
 
 // Kubernetes starts the new pod only when the old one has stopped, which a failed node never confirms.
 func TestDiskIsMovedFromAFailedNode(t *testing.T) {
-	s, err := history{shape: shape{Nodes: 3, OSDs: "raw, one disk", Pool: "size 3"}, Order: 1}.begin(t)
+	s, err := history{Nodes: 3, OSDs: "raw, one disk", Pool: "size 3", Order: 1}.begin(t)
 	if err != nil {
 		t.Fatal(err)
 	}
