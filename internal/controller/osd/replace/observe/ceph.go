@@ -193,7 +193,13 @@ func (s *facts) readDrain(ctx context.Context, snapshot *view.View) {
 		}
 		s.readUsage(ctx, snapshot, model)
 		if s.In {
-			s.QueueReason = cmp.Or(snapshot.QueueReason(model, s.Saved, s.Remaining()), pg.New(snapshot.Cluster.Ceph).WhyStale(ctx))
+			stale := pg.New(snapshot.Cluster.Ceph).WhyStale(ctx)
+			s.QueueReason = cmp.Or(snapshot.QueueReason(model, s.Saved, s.Remaining()), stale)
+
+			// PGs are stale for a few seconds after their primary has gone down. readRoom would give up the drain for that.
+			if stale != "" && snapshot.Now.Sub(s.Saved.Accepted) < time.Minute {
+				return
+			}
 		}
 		s.readRoom(model)
 	}

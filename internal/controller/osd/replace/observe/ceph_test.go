@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/castellan-storage/castellan/internal/access"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -12,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
@@ -99,6 +101,29 @@ func TestNoDrainBeginsWhilePGsAreStale(t *testing.T) {
 		s.readDrain(t.Context(), &view.View{Cluster: access.Cluster{Ceph: fakeCeph}, OSDMap: osdMap})
 		if wantWait := stopped == 4; strings.Contains(s.QueueReason, "stale") != wantWait {
 			t.Errorf("%s: QueueReason = %q, want it to name stale PGs: %t", name, s.QueueReason, wantWait)
+		}
+	}
+}
+
+// A lack of room has the OSD replaced in place, and its data then lacks a copy until the disk is swapped.
+func TestOnlyPGsThatStayStaleRuleOutADrain(t *testing.T) {
+	fakeCeph := cephtest.Healthy(t, 4, 1)
+	fakeCeph.AddRBDPools("rbd")
+	fakeCeph.Settle()
+	for id := range 4 {
+		fakeCeph.StopOSD(id)
+	}
+	osdMap, err := cephosd.New(fakeCeph).Dump(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	accepted := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	for age, wantNoRoom := range map[time.Duration]bool{5 * time.Second: false, 2 * time.Minute: true} {
+		s := facts{Operation: spec.Replace, Liveness: plan.Dead, Exists: true, In: true, Saved: &plan.SavedState{Accepted: accepted}}
+		s.readDrain(t.Context(), &view.View{Cluster: access.Cluster{Ceph: fakeCeph}, OSDMap: osdMap, Now: accepted.Add(age)})
+		if (s.NoRoom != "") != wantNoRoom || !strings.Contains(s.QueueReason, "stale") {
+			t.Errorf("after %v: NoRoom = %q and QueueReason = %q, want a wait for the stale PGs, and no room: %t", age, s.NoRoom, s.QueueReason, wantNoRoom)
 		}
 	}
 }
