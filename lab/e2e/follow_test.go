@@ -130,6 +130,8 @@ type follower struct {
 	milestones map[int]map[string]time.Time
 	uuid       map[int]string
 	pods       map[int]map[string]bool
+	// operatorKilled lifts the budgets of the steps, which are for an operator that keeps running.
+	operatorKilled bool
 }
 
 // follow starts watching; it ends with the test.
@@ -407,7 +409,7 @@ func (f *follower) report(t testing.TB, id int, name string) {
 		over := ""
 		if s.budget > 0 && took > s.budget {
 			over = fmt.Sprintf(" OVER %v", s.budget)
-			if took > slack*s.budget {
+			if took > slack*s.budget && !f.operatorKilled {
 				t.Errorf("%s: %s took %.1fs, %v is the bar", name, s.name, took.Seconds(), s.budget)
 			}
 		}

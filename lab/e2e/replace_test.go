@@ -620,6 +620,9 @@ func testReplaceOperatorKilled(t *testing.T, r *replacements) {
 	}
 	t.Logf("%s=%d", envSeed, seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
+	r.seen.operatorKilled = true
+	defer func() { r.seen.operatorKilled = false }()
+
 	// If a replacement finishes before all kills are done, start another.
 	const kills = 20
 	o := r.osd(t, 0)
