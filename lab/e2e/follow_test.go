@@ -195,8 +195,18 @@ func (f *follower) probe(ctx context.Context, c *cluster) {
 }
 
 func (f *follower) note(id int, what string, at time.Time) {
-	if m := f.milestones[id]; m != nil && m[what].IsZero() {
-		m[what] = at
+	if f.milestones[id] == nil || f.saw(id, what) {
+		return
+	}
+	f.milestones[id][what] = at
+
+	// A drained OSD runs until all data has moved and no other OSD stops, so the time for its own stop begins again.
+	if what == safe || what == stopped {
+		for other, m := range f.milestones {
+			if f.saw(other, safe) && !f.saw(other, stopped) {
+				m[safe] = at
+			}
+		}
 	}
 }
 
