@@ -301,9 +301,12 @@ func (c *cluster) idle(t testing.TB, limit time.Duration) time.Duration {
 func (c *cluster) kill(t testing.TB) {
 	t.Helper()
 	c.keepLog(t)
-	if _, err := c.lab.Control.KillOperator(t.Context()); err != nil {
-		t.Fatalf("killing the operator: %v", err)
-	}
+
+	// The lab finds the process through its pod's status, which shows a new container only after a moment.
+	testlab.Until(t, stepTimeout, "the operator is killed", func(ctx context.Context) error {
+		_, err := c.lab.Control.KillOperator(ctx)
+		return err
+	})
 }
 
 // keepLog saves the operator's container logs for searchSecrets, skipping containers without logs.
