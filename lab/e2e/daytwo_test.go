@@ -166,7 +166,9 @@ func (d dayTwo) oneAddress(t *testing.T) {
 	node := slices.DeleteFunc([]string{"node3", "node2", "node1"}, func(n string) bool { return slices.Contains(busy, n) })[0]
 	change := d.readdress(t, node)
 	d.monsSay(t, change)
-	fmt.Print(d.expect(t, "", "why cluster", 0, change))
+
+	// The only mgr may be on that node. Beside such a problem, only the wide answer lists work in progress.
+	fmt.Print(d.expect(t, "", "why cluster -o wide", 0, change))
 	d.readBack(t)
 	testlab.Until(t, dayTwoTimeout, "a mon has the new address", func(ctx context.Context) error {
 		_, addrs, err := d.quorum(ctx)
