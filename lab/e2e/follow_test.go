@@ -38,6 +38,7 @@ type cephSample struct {
 	// At is Ceph's clock in seconds, which is the machine's.
 	At    float64 `json:"t"`
 	Clean bool    `json:"clean"`
+	Stale bool    `json:"stale"`
 	// Harm lists the states of PGs that cannot serve, and hosts that lack an OSD at the same time.
 	Harm []string `json:"harm"`
 	OSDs map[string]struct {
@@ -262,6 +263,9 @@ func (f *follower) state(s cephSample) {
 			continue
 		}
 		if o.UUID == f.uuid[id] {
+			if s.Stale && o.In && !f.saw(id, out) {
+				f.milestones[id][turn] = at // no OSD is marked out while a PG is stale
+			}
 			if !o.In {
 				f.note(id, out, at)
 				if o.Safe {

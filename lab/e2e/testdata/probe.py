@@ -44,7 +44,10 @@ def look(ceph):
             'destroyed': 'destroyed' in o['state'], 'safe': i in safe,
             'pgs': sum(1 for p in pgs if i in p['up'] or i in p['acting']),
         }
-    return {'osds': osds, 'harm': harm(ceph, osdmap, pgs), 'clean': all(p['state'] == 'active+clean' for p in pgs)}
+    return {
+        'osds': osds, 'harm': harm(ceph, osdmap, pgs),
+        'clean': all(p['state'] == 'active+clean' for p in pgs), 'stale': any('stale' in p['state'] for p in pgs),
+    }
 
 
 def main():
