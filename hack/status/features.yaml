@@ -143,8 +143,8 @@ sections:
       tests: TestReplaceNode test/operator/TestSuccessorOfALostNode test/operator/TestReinstalledNode
       limits: The host network, a working old node, and volumes on the old node only in simulation
     - name: "[Moving a disk](operations/move-a-disk.md) to another node"
-      tests: TestRealDisks test/crash/TestMovedDiskJoinsTheCRUSHHostOfItsNode test/crash/TestMovedDiskWaitsUntilItsOldHostHasRoom
-      limits: Zones, encryption, and a move that has to wait for room only in simulation. Never with a metadata device.
+      tests: TestRealDisks test/crash/TestMovedDiskJoinsTheCRUSHHostOfItsNode test/crash/TestMovedDiskWaitsUntilItsOldHostHasRoom test/crash/TestDiskIsMovedFromAFailedNode
+      limits: Zones, encryption, a disk from a failed node, and a move that has to wait for room only in simulation. Never with a metadata device.
     - name: "[Naming a failing disk](operations/disk-health.md)"
       tests: TestKernelNode TestSMART test/operator/TestDiskThatFailsSMARTIsNamed test/operator/TestDiskWithIOErrorsIsNamedUntilItIsReplaced
       limits: Never with a physical disk or an upstream Ceph image; wear only in simulation
