@@ -239,7 +239,7 @@ func createObjectUser(r *reader) {
 	r.await(asUser(uploadMore), "")
 
 	r.run(withManifest("delete --wait=false", user))
-	r.why("-n shop cephobjectstoreuser/shop-backup", "bucket shop-backup.*delete them")
+	r.why("-n shop cephobjectstoreuser/shop-backup", "bucket shop-backup.*copy out their data.*delete those that are left")
 	r.run(asUser("s3 purge :s3:shop-backup"))
 	r.run("kubectl -n shop wait --for=delete --timeout=5m cephobjectstoreuser/shop-backup")
 	r.refused(asUser("s3 lsd :s3:"), deniedByGateway)
