@@ -82,13 +82,13 @@ func (c takeover) kubectl(t *testing.T, args ...string) string {
 	return c.lab.MustKubectl(t, append([]string{"-n", ceph.Namespace}, args...)...)
 }
 
-func (c takeover) stopOperator(t *testing.T) {
+func (c *cluster) stopOperator(t *testing.T) {
 	c.keepLog(t)
-	c.kubectl(t, "scale", "deployment/rook-ceph-operator", "--replicas=0")
+	c.lab.MustKubectl(t, "-n", ceph.Namespace, "scale", "deployment/rook-ceph-operator", "--replicas=0")
 	c.awaitNoPods(t, "app=rook-ceph-operator")
 }
 
-func (c takeover) awaitNoPods(t *testing.T, selector string) {
+func (c *cluster) awaitNoPods(t *testing.T, selector string) {
 	testlab.Until(t, time.Minute, "no pod has "+selector, func(ctx context.Context) error {
 		pods, err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).List(ctx, metav1.ListOptions{LabelSelector: selector})
 		if err != nil {

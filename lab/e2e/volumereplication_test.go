@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -53,9 +54,12 @@ func TestVolumeReplication(t *testing.T) {
 	l.installAddons(t)
 	driver := l.driverVersion(t)
 	d.pair(t)
-	r.replicate(t)
+	r.createVolume(t)
 
+	showWest := r.hideWest(t)
+	r.createReplication(t, r.east)
 	t.Run("destination from the driver", func(t *testing.T) { r.compareDestination(t, driver) })
+	showWest()
 
 	// The PersistentVolume in west outlives the step that creates it.
 	r.west.pvc = ceph.PVC{Namespace: r.pvc.Namespace, Name: "west"}
@@ -104,8 +108,8 @@ func (r *replicationDrill) createReplication(t *testing.T, site *replicationSite
 	r.follow(t, site, guide.BlockMirror.Command(t, "east wait volumereplication rbd-pvc --for=jsonpath"))
 }
 
-// replicate creates the volume in east, and stores its handle in west.
-func (r *replicationDrill) replicate(t *testing.T) {
+// createVolume creates the volume in east, and stores its handle in west.
+func (r *replicationDrill) createVolume(t *testing.T) {
 	r.lab.Apply(t, readExample(t, "storageclass-rbd.yaml", "rook-ceph-block", drPool, "replicapool", drPool, ": rook-ceph\n", ": "+ceph.SiteNamespace+"\n"))
 	r.pvc = r.createPVC(t, "pvc-rbd.yaml", "rook-ceph-block", drPool, "1Gi", "128Mi")
 	r.east.pvc = r.pvc
@@ -113,11 +117,36 @@ func (r *replicationDrill) replicate(t *testing.T) {
 	r.pv, err = r.ceph.WaitBound(stepContext(t), r.pvc)
 	noError(t, err)
 	r.image = drPool + "/" + r.pv.Spec.CSI.VolumeAttributes["imageName"]
-	r.createReplication(t, r.east)
 
 	r.remoteHandle = r.handle(t, r.secondary, "", uuidOf(r.image))
 	destination := guide.BlockMirror.Command(t, "csi destination", "--context east", "-n "+ceph.Namespace, "HANDLE", r.pv.Spec.CSI.VolumeHandle)
 	r.terminal(t).expect(t, destination, 0, `(?s)place 1[^\n]*\n(?:[^\n]*\n){0,2}result +`+r.remoteHandle)
+}
+
+// hideWest leaves the driver only the profiles that east has in a Kubernetes cluster of its own.
+// A ceph-csi v3.18 that knows both profiles of a mapping answers with the destination of the wrong one.
+func (r *replicationDrill) hideWest(t *testing.T) (show func()) {
+	t.Helper()
+	shell := r.terminal(t)
+	const kubectl = "kubectl -n " + ceph.Namespace + " "
+	awaitProfiles := func(west bool) {
+		testlab.Until(t, stepTimeout, "the driver has the new profiles", func(ctx context.Context) error {
+			config, err := shell.command(ctx, kubectl+"exec deploy/"+rbdDriver+"-ctrlplugin -c csi-rbdplugin -- cat /etc/ceph-csi-config/config.json").Output()
+			hasWest := strings.Contains(string(config), `"clusterID":"`+ceph.Namespace+`"`)
+			return errors.Join(err, unless(hasWest == west, "it has %s", config))
+		})
+	}
+
+	r.stopOperator(t) // it would put the profile back
+	shell.run(t, kubectl+`get configmap ceph-csi-config -o json |
+		jq '.data["config.json"] |= (fromjson | map(select(.clusterID != "`+ceph.Namespace+`")) | tojson)' | kubectl replace -f -`)
+	shell.run(t, kubectl+"annotate pod -l app="+rbdDriver+"-ctrlplugin refresh=now")
+	awaitProfiles(false)
+
+	return func() {
+		shell.run(t, kubectl+"scale deployment/rook-ceph-operator --replicas=1")
+		awaitProfiles(true)
+	}
 }
 
 // compareDestination requires the driver to give csi-addons the handle that "csi destination" has printed.
