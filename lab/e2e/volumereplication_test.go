@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -128,19 +127,22 @@ func (r *replicationDrill) createVolume(t *testing.T) {
 func (r *replicationDrill) hideWest(t *testing.T) (show func()) {
 	t.Helper()
 	shell := r.terminal(t)
-	const kubectl = "kubectl -n " + ceph.Namespace + " "
+	const (
+		kubectl    = "kubectl -n " + ceph.Namespace + " "
+		controller = "rook-ceph.rbd.csi.ceph.com-ctrlplugin"
+	)
 	awaitProfiles := func(west bool) {
-		testlab.Until(t, stepTimeout, "the driver has the new profiles", func(ctx context.Context) error {
-			config, err := shell.command(ctx, kubectl+"exec deploy/"+rbdDriver+"-ctrlplugin -c csi-rbdplugin -- cat /etc/ceph-csi-config/config.json").Output()
-			hasWest := strings.Contains(string(config), `"clusterID":"`+ceph.Namespace+`"`)
-			return errors.Join(err, unless(hasWest == west, "it has %s", config))
+		testlab.Until(t, stepTimeout, "the driver has the new profiles", func(context.Context) error {
+			config := shell.run(t, kubectl+"exec deploy/"+controller+" -c csi-rbdplugin -- cat /etc/ceph-csi-config/config.json")
+			hasWest := strings.Contains(config, `"clusterID":"`+ceph.Namespace+`"`)
+			return unless(hasWest == west, "it has %s", config)
 		})
 	}
 
 	r.stopOperator(t) // it would put the profile back
 	shell.run(t, kubectl+`get configmap ceph-csi-config -o json |
 		jq '.data["config.json"] |= (fromjson | map(select(.clusterID != "`+ceph.Namespace+`")) | tojson)' | kubectl replace -f -`)
-	shell.run(t, kubectl+"annotate pod -l app="+rbdDriver+"-ctrlplugin refresh=now")
+	shell.run(t, kubectl+"annotate pod -l app="+controller+" refresh=now")
 	awaitProfiles(false)
 
 	return func() {
