@@ -90,7 +90,7 @@ qualify: qualify-deps ## the other lab tests: all, one SHARD of hack/suites.txt,
 
 .PHONY: test-csi
 test-csi: ## the volume tests with the real ceph-csi (CSI_IMAGE), and disaster recovery with csi-addons (CSI_ADDONS_IMAGE, CSI_ADDONS_MANIFESTS)
-	@test -n "$(CSI_IMAGE)" || { echo "set CSI_IMAGE to ceph-csi, such as quay.io/cephcsi/cephcsi:v3.17.0 or oci-archive:FILE"; exit 2; }
+	@test -n "$(CSI_IMAGE)" || { echo "set CSI_IMAGE to ceph-csi, such as quay.io/cephcsi/cephcsi:v3.18.1 or oci-archive:FILE"; exit 2; }
 ifdef CSI_ADDONS_IMAGE
 	@test -f "$(CSI_ADDONS_MANIFESTS)/crds.yaml" || \
 		{ echo "set CSI_ADDONS_MANIFESTS to a directory with crds.yaml, rbac.yaml and setup-controller.yaml of that csi-addons release"; exit 2; }

@@ -195,7 +195,7 @@ sections:
       limits: Kernel clients only. The passphrase is in a Secret, never in a KMS.
     - name: The [recipes for everyday tasks](how-do-i.md), on a cluster from the charts
       tests: TestRecipes
-      limits: On the host network, without the PG autoscaler, and without an ingress controller. The recipes that end with `volume swap` have changed since this result. A recipe says which of its steps have not run. Never with a load balancer, a Gateway or disks of several classes. No lifecycle rule has deleted an object. No test covers the schedules of csi-addons, or the repair of a volume's filesystem.
+      limits: On the host network, without the PG autoscaler, and without an ingress controller. A recipe says which of its steps have not run. Never with a load balancer, a Gateway or disks of several classes. No lifecycle rule has deleted an object. No test covers the schedules of csi-addons, or the repair of a volume's filesystem.
     - name: "[Undeleting a PVC](guides/undelete.md), [space and load by PVC](guides/volume-usage.md)"
       tests: TestUndelete TestVolumeUsage TestManyVolumes TestCephCSI
       limits: Space and load only with the stand-in. No load for CephFS volumes.
@@ -209,9 +209,8 @@ sections:
       tests: TestDistantPeer
       limits: One image, and no packet loss. Never with CephFS mirroring or multisite.
     - name: "[ClientProfileReplication](guides/csi-replication.md)"
-      tests: lab/csi/TestCSI
-      unproven: true
-      limits: Only a stand-in has read the destination. ceph-csi v3.17 and older [ignore it](guides/csi-replication.md#driver-versions).
+      tests: lab/csi/TestCSI TestVolumeReplication
+      limits: ceph-csi v3.17 and older [ignore it](guides/csi-replication.md#driver-versions), and v3.18 answers wrongly if both Ceph clusters are in one Kubernetes cluster.
     - name: "[NVMe-oF gateways](guides/nvmeof.md)"
       tests: TestNVMeOFDataPath internal/controller/nvmeof/TestLifecycle
       limits: One gateway, and an initiator in user space. Never failover, the kernel's initiator or the CSI driver.
