@@ -195,7 +195,7 @@ sections:
       limits: Kernel clients only. The passphrase is in a Secret, never in a KMS.
     - name: The [recipes for everyday tasks](how-do-i.md), on a cluster from the charts
       tests: TestRecipes
-      limits: On the host network, without the PG autoscaler, and without an ingress controller. A recipe says which of its steps have not run. Never with a load balancer, a Gateway or disks of several classes. No lifecycle rule has deleted an object. No test covers the schedules of csi-addons, or the repair of a volume's filesystem.
+      limits: On the host network, without the PG autoscaler, and without an ingress controller. One of two pods has printed nothing for a new CephFS file, and the cause is not known. A recipe says which of its steps have not run. Never with a load balancer, a Gateway or disks of several classes. No lifecycle rule has deleted an object. No test covers the schedules of csi-addons, or the repair of a volume's filesystem.
     - name: "[Undeleting a PVC](guides/undelete.md), [space and load by PVC](guides/volume-usage.md)"
       tests: TestUndelete TestVolumeUsage TestManyVolumes TestCephCSI
       limits: Space and load only with the stand-in. No load for CephFS volumes.
