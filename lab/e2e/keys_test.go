@@ -147,9 +147,7 @@ func (s *soak) snapshot(t *testing.T) snapshot {
 
 // restore puts the objects back, and restarts all daemons as kubelets do when their pods are not in etcd.
 func (s *soak) restore(t *testing.T, old snapshot) {
-	s.keepLog(t)
-	s.kubectl(t, "scale", "deployment", "rook-ceph-operator", "--replicas=0")
-	s.kubectl(t, "wait", "--for=delete", "pod", "-l", "app=rook-ceph-operator", "--timeout=2m")
+	s.stopOperator(t)
 	s.patch(t, `{"spec":{"security":null}}`) // the API server does not let a keyGeneration decrease
 	for resource, objects := range s.snapshot(t) {
 		api := s.dyn.Resource(resource).Namespace(ceph.Namespace)

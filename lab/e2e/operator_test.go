@@ -309,6 +309,22 @@ func (c *cluster) kill(t testing.TB) {
 	})
 }
 
+func (c *cluster) stopOperator(t *testing.T) {
+	c.keepLog(t)
+	c.lab.MustKubectl(t, "-n", ceph.Namespace, "scale", "deployment/rook-ceph-operator", "--replicas=0")
+	c.awaitNoPods(t, "app=rook-ceph-operator")
+}
+
+func (c *cluster) awaitNoPods(t *testing.T, selector string) {
+	testlab.Until(t, time.Minute, "no pod has "+selector, func(ctx context.Context) error {
+		pods, err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).List(ctx, metav1.ListOptions{LabelSelector: selector})
+		if err != nil {
+			return err
+		}
+		return unless(len(pods.Items) == 0, "%d are left", len(pods.Items))
+	})
+}
+
 // keepLog saves the operator's container logs for searchSecrets, skipping containers without logs.
 func (c *cluster) keepLog(t testing.TB) {
 	t.Helper()

@@ -82,22 +82,6 @@ func (c takeover) kubectl(t *testing.T, args ...string) string {
 	return c.lab.MustKubectl(t, append([]string{"-n", ceph.Namespace}, args...)...)
 }
 
-func (c *cluster) stopOperator(t *testing.T) {
-	c.keepLog(t)
-	c.lab.MustKubectl(t, "-n", ceph.Namespace, "scale", "deployment/rook-ceph-operator", "--replicas=0")
-	c.awaitNoPods(t, "app=rook-ceph-operator")
-}
-
-func (c *cluster) awaitNoPods(t *testing.T, selector string) {
-	testlab.Until(t, time.Minute, "no pod has "+selector, func(ctx context.Context) error {
-		pods, err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).List(ctx, metav1.ListOptions{LabelSelector: selector})
-		if err != nil {
-			return err
-		}
-		return unless(len(pods.Items) == 0, "%d are left", len(pods.Items))
-	})
-}
-
 func (c takeover) daemonContainers(t *testing.T) string {
 	return c.kubectl(t, "get", "pods", "-l", "app in (rook-ceph-mon,rook-ceph-osd)", "-o", "jsonpath={.items[*].status.containerStatuses[*].containerID}")
 }
