@@ -109,7 +109,8 @@ func shareFiles(r *reader) {
 	r.apply(all)
 	r.run(r.block("echo hello"))
 	// Each pod compares for itself, so that a wrong read cannot be mistaken for output that kubectl exec has lost.
-	r.expect("for pod in $(kubectl -n shop get pods -o name); do kubectl -n shop exec $pod -- grep -qx hello /files/greeting; echo found; done", "^found found$")
+	const compare = "kubectl -n shop exec $pod -- sh -c 'echo hello | cmp - /files/greeting'"
+	r.expect("for pod in $(kubectl -n shop get pods -o name); do "+compare+"; echo same; done", "^same same$")
 	r.why("-n shop deployment/web", "No problem found")
 
 	r.directoryOfFiles()
