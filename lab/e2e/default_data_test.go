@@ -73,10 +73,11 @@ spec: {generateBucketName: defaults, storageClassName: ceph-bucket}
 `
 
 // runOnBucket runs a script in which the command s3 requests one object of defaultClassClaim.
+// s3 prints its errors only if the last attempt fails, because callers compare the pod's log, which includes stderr.
 func (d defaults) runOnBucket(t *testing.T, namespace, node, script string) string {
 	t.Helper()
 	const s3 = `s3() { curl -sSf --connect-timeout 5 --retry 8 --retry-connrefused --aws-sigv4 aws:amz:default:s3 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
-  -H x-amz-content-sha256:UNSIGNED-PAYLOAD "$BUCKET_HOST:$BUCKET_PORT/$BUCKET_NAME/object" "$@"; }; `
+  -H x-amz-content-sha256:UNSIGNED-PAYLOAD "$BUCKET_HOST:$BUCKET_PORT/$BUCKET_NAME/object" "$@" 2>/tmp/errors || { cat /tmp/errors >&2; false; }; }; `
 	bucket := corev1.LocalObjectReference{Name: "bucket"}
 	out, err := d.ceph.RunPod(stepContext(t), &corev1.Pod{
 		Namespace: namespace, Name: uniqueName("s3"),
