@@ -24,7 +24,7 @@ func mdsCmd() *cobra.Command {
 		// nothing until they have held an election.
 		Use: "await-handover ID", Short: "Wait until an active MDS has lost its rank", Args: cobra.ExactArgs(1),
 		Run: func(cmd *cobra.Command, args []string) {
-			waitWhile(cmd.Context(), handoverTimeout, func() bool { return mdsActive(asok.Path("mds", args[0])) })
+			awaitHandover(cmd.Context(), asok.Path("mds", args[0]))
 		},
 	}, &cobra.Command{
 		// If the old and the new pod are on one node, they use the same path for the admin socket. The old daemon removes
@@ -42,13 +42,23 @@ func mdsCmd() *cobra.Command {
 	return cmd
 }
 
-// mdsActive reports whether the MDS at this admin socket is active. A daemon that does not answer is not: it serves nobody.
-func mdsActive(socket string) bool {
-	var status struct {
-		State string `json:"state"`
+// awaitHandover waits while the MDS at this admin socket keeps its rank, if it is active.
+func awaitHandover(ctx context.Context, socket string) {
+	// "status" is sent only once. It reads the MDS map without a lock, so it can crash a daemon that is receiving a new map,
+	// as in every handover.
+	if askMDS(socket, "status")["state"] != "up:active" {
+		return
 	}
-	reply, err := asok.Query(socket, "status", 2*time.Second)
-	return err == nil && json.Unmarshal(ceph.StandardJSON(reply), &status) == nil && status.State == "up:active"
+
+	// "cache status" takes the lock, and only a daemon with a rank has a cache.
+	waitWhile(ctx, handoverTimeout, func() bool { return askMDS(socket, "cache status")["pool"] != nil })
+}
+
+// askMDS returns the fields of an MDS's reply. There are none if it fails or does not answer: such a daemon serves nobody.
+func askMDS(socket, command string) (fields map[string]any) {
+	reply, _ := asok.Query(socket, command, 2*time.Second)
+	_ = json.Unmarshal(ceph.StandardJSON(reply), &fields)
+	return fields
 }
 
 // waitWhile returns once condition is false, timeout has passed or ctx has ended.
