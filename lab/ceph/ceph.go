@@ -96,14 +96,15 @@ func (l *Lab) logf(format string, args ...any) {
 
 // Create installs the operator and creates the CephCluster. It does not wait for Ceph.
 func (l *Lab) Create(ctx context.Context) error {
-	if err := l.Install(ctx); err != nil {
-		return err
-	}
+	// Building the image can take minutes. If the toolbox waited that long for its Secret, the kubelet would retry too rarely.
 	if l.Reef {
 		if err := load.Reef(ctx); err != nil {
 			return err
 		}
 		l.logf("%s is on all nodes", ReefImage)
+	}
+	if err := l.Install(ctx); err != nil {
+		return err
 	}
 	if err := l.waitForRollout(ctx, "rook-ceph-operator"); err != nil {
 		return err
