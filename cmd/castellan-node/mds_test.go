@@ -1,13 +1,8 @@
 package main
 
 import (
-	"bufio"
-	"encoding/binary"
-	"encoding/json"
-	"net"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 )
@@ -17,23 +12,27 @@ func TestMDSWaitsOnlyWhileItIsActive(t *testing.T) {
 		active  = `{"whoami":0,"state":"up:active"}`
 		hasRank = `{"pool":{"items":0,"bytes":0}}`
 		noRank  = "ERROR: (38) Function not implemented\n"
-		cache   = "cache status"
+		status  = `{"format":"json","prefix":"status"}`
+		cache   = `{"format":"json","prefix":"cache status"}`
 	)
 	for name, test := range map[string]struct{ replies, want []string }{
-		"no reply":              {nil, []string{"status"}},
-		"standby":               {[]string{`{"whoami":0,"state":"up:standby-replay"}`, hasRank}, []string{"status"}},
-		"exits":                 {[]string{active, hasRank}, []string{"status", cache, cache}},
-		"restarts as a standby": {[]string{active, hasRank, hasRank, noRank, hasRank}, []string{"status", cache, cache, cache}},
+		"no reply":              {nil, []string{status}},
+		"standby":               {[]string{`{"whoami":0,"state":"up:standby-replay"}`, hasRank}, []string{status}},
+		"stops answering":       {[]string{active, hasRank}, []string{status, cache, cache}},
+		"restarts as a standby": {[]string{active, hasRank, hasRank, noRank, hasRank}, []string{status, cache, cache, cache}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			socket, commands := fakeMDS(t, test.replies)
+			socket, asked := daemonSocket(t, func(string) (reply string) {
+				if len(test.replies) == 0 {
+					<-t.Context().Done() // the daemon answers no more
+					return ""
+				}
+				reply, test.replies = test.replies[0], test.replies[1:]
+				return reply
+			})
 			awaitHandover(t.Context(), socket)
 
-			var sent []string
-			for len(commands) > 0 {
-				sent = append(sent, <-commands)
-			}
-			if !slices.Equal(sent, test.want) {
+			if sent := asked(); !slices.Equal(sent, test.want) {
 				t.Errorf("it sent %q, want %q", sent, test.want)
 			}
 		})
@@ -42,31 +41,4 @@ func TestMDSWaitsOnlyWhileItIsActive(t *testing.T) {
 	// The wait also ends without a socket, and at its timeout, so that a drain goes on if no successor comes.
 	awaitHandover(t.Context(), filepath.Join(t.TempDir(), "none.asok"))
 	waitWhile(t.Context(), time.Millisecond, func() bool { return true })
-}
-
-// fakeMDS answers each command with the next reply. After the last, it hangs up instead.
-func fakeMDS(t *testing.T, replies []string) (socket string, commands chan string) {
-	socket = filepath.Join(t.TempDir(), "mds.asok")
-	listener, err := net.Listen("unix", socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = listener.Close() })
-
-	commands = make(chan string, len(replies)+1)
-	go func() {
-		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
-			var request struct{ Prefix string }
-			text, _ := bufio.NewReader(conn).ReadString(0)
-			_ = json.Unmarshal([]byte(strings.TrimSuffix(text, "\x00")), &request)
-			commands <- request.Prefix
-
-			if len(replies) > 0 {
-				_, _ = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(replies[0]))), replies[0]...))
-				replies = replies[1:]
-			}
-			_ = conn.Close()
-		}
-	}()
-	return socket, commands
 }
