@@ -135,7 +135,7 @@ var rules = map[string]rule{
 	"MDS_CLIENT_LATE_RELEASE":       {concerns: Filesystem | MDS, remedy: stuckClient},
 	"MDS_CLIENT_OLDEST_TID":         {concerns: Filesystem | MDS, remedy: stuckClient},
 	"MDS_CLIENT_RECALL":             {concerns: Filesystem | MDS, remedy: stuckClient},
-	"MDS_ESTIMATED_REPLAY_TIME":     {concerns: Filesystem | MDS},
+	"MDS_ESTIMATED_REPLAY_TIME":     {concerns: Filesystem | MDS, remedy: longReplay},
 	"MDS_SLOW_METADATA_IO":          {concerns: Filesystem | MDS, remedy: slowMDS},
 	"MDS_SLOW_REQUEST":              {concerns: Filesystem | MDS, remedy: slowMDS},
 	"MDS_TRIM":                      {concerns: Filesystem | MDS, remedy: slowMDS},

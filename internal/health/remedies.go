@@ -180,6 +180,9 @@ var (
 			Then("lowering the PG count of pools with little data helps too").Guide("reference/pools.md#placement-groups")}
 )
 
+// reportingMDS matches the name of the MDS that a detail is from.
+var reportingMDS = regexp.MustCompile(`^mds\.([\w.-]+)\(mds\.\d+\): `)
+
 // Filesystems
 var (
 	rankMissing = remedy{steps: advice.Do("wait while an MDS takes over and replays its journal, and do not restart it").
@@ -197,7 +200,13 @@ var (
 	}
 	readOnlyMDS = remedy{
 		steps:   advice.Do("repair the metadata pool, to which a write has failed; then let another MDS take over"),
-		pattern: regexp.MustCompile(`^mds\.([\w.-]+)\(mds\.\d+\): `), command: "mds fail ${1}",
+		pattern: reportingMDS, command: "mds fail ${1}",
+	}
+	// A new leader of the mons does not notice that an MDS has withdrawn its last warning, so that stays until the MDS leaves.
+	longReplay = remedy{
+		steps: advice.Do("wait while the MDS is in the state replay").Command(ceph + "fs status").
+			Then("only if it is active and the warning stays, the mons have kept an old report: let another MDS take over"),
+		pattern: reportingMDS, command: "mds fail ${1}",
 	}
 	noStandby = remedy{steps: advice.Do("check that spec.metadataServer.placement of the CephFilesystem " +
 		"leaves a node for each of its pods, two per activeCount")}

@@ -38,6 +38,11 @@ func TestCommandsNameWhatCephNames(t *testing.T) {
 			want: "mds repaired my-fs:0",
 		},
 		{
+			name: "the report of a finished replay leaves with its MDS",
+			code: "MDS_ESTIMATED_REPLAY_TIME", text: "x|mds.myfs-b(mds.0): replay: 100% complete - elapsed time: 248s, estimated time remaining: 0s",
+			want: "fs status && mds fail myfs-b",
+		},
+		{
 			name: "a restart alone would not cure a module's wrong setting",
 			code: "MGR_MODULE_ERROR", text: "Module 'dashboard' has failed: No socket could be created",
 			want: "config dump && mgr fail",
