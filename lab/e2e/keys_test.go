@@ -29,8 +29,9 @@ func TestRestoreAfterKeyRotation(t *testing.T) {
 	s := &soak{cluster: start(t, "e2ekeys", 3)}
 	s.ceph.Patch = `{"spec":{"mgr":{"count":1},"crashCollector":{"disable":false}}}`
 	snapshots := s.rotateTwiceUnderLoad(t)
-	// The mons keep the aes ticket keys for hours. The MDS's warnings may outlast the restart of all OSDs, as in TestSoak.
-	s.toolboxScript(t, "for code in AUTH_INSECURE_ROTATING_SERVICE_KEY_TYPE MDS_SLOW_METADATA_IO MDS_SLOW_REQUEST; do ceph health mute $code --sticky; done")
+	// The mons keep the aes ticket keys for hours.
+	s.toolboxScript(t, "ceph health mute AUTH_INSECURE_ROTATING_SERVICE_KEY_TYPE --sticky")
+	s.toolboxScript(t, muteLingering)
 	for i, old := range slices.Backward(snapshots) {
 		if !t.Run(fmt.Sprint("generation ", i+1), func(t *testing.T) { s.restore(t, old); s.recoverKeys(t) }) {
 			return

@@ -136,9 +136,9 @@ func (u *majorUpgrade) create(t *testing.T) {
 	u.bucket = tenants{cluster: u.cluster, t: t}.env("default", "app-bucket")
 	u.toolboxScript(t, u.bucket+s3Writer)
 	u.useNFS(t)
-	// Ceph 18 enables restful by default. Debian's cannot load it, which is a warning. The others are muted as in TestSoak.
-	u.toolboxScript(t, `ceph mgr module enable restful --force
-for code in MGR_MODULE_DEPENDENCY OSD_SLOW_PING_TIME_BACK OSD_SLOW_PING_TIME_FRONT MDS_SLOW_METADATA_IO MDS_SLOW_REQUEST; do ceph health mute $code --sticky; done`)
+	// Ceph 18 enables restful by default. Debian's cannot load it, which is a warning.
+	u.toolboxScript(t, "ceph mgr module enable restful --force; ceph health mute MGR_MODULE_DEPENDENCY --sticky")
+	u.toolboxScript(t, muteLingering)
 	u.expectRanks(t, "2 true")
 }
 
