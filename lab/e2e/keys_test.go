@@ -31,7 +31,7 @@ func TestRestoreAfterKeyRotation(t *testing.T) {
 	snapshots := s.rotateTwiceUnderLoad(t)
 	// The mons keep the aes ticket keys for hours.
 	s.toolboxScript(t, "ceph health mute AUTH_INSECURE_ROTATING_SERVICE_KEY_TYPE --sticky")
-	s.toolboxScript(t, muteLingering)
+	s.toolboxScript(t, muteMDSReports)
 	for i, old := range slices.Backward(snapshots) {
 		if !t.Run(fmt.Sprint("generation ", i+1), func(t *testing.T) { s.restore(t, old); s.recoverKeys(t) }) {
 			return

@@ -138,7 +138,8 @@ func (u *majorUpgrade) create(t *testing.T) {
 	u.useNFS(t)
 	// Ceph 18 enables restful by default. Debian's cannot load it, which is a warning.
 	u.toolboxScript(t, "ceph mgr module enable restful --force; ceph health mute MGR_MODULE_DEPENDENCY --sticky")
-	u.toolboxScript(t, muteLingering)
+	u.toolboxScript(t, muteSlowHeartbeats)
+	u.toolboxScript(t, muteMDSReports)
 	u.expectRanks(t, "2 true")
 }
 

@@ -43,11 +43,13 @@ const (
 	soakInterval = "300ms"
 )
 
-// muteLingering mutes the warnings that outlast their cause: Ceph averages heartbeat times over 15 minutes, and the mons
-// may keep an MDS's last report after an election. The writers show whether I/O is blocked.
-const muteLingering = `for code in OSD_SLOW_PING_TIME_BACK OSD_SLOW_PING_TIME_FRONT MDS_SLOW_METADATA_IO MDS_SLOW_REQUEST MDS_ESTIMATED_REPLAY_TIME; do
-  ceph health mute $code --sticky
-done`
+// These scripts mute warnings that outlast their cause. The writers show whether I/O is blocked.
+const (
+	// Ceph averages heartbeat times over 15 minutes.
+	muteSlowHeartbeats = "for code in OSD_SLOW_PING_TIME_BACK OSD_SLOW_PING_TIME_FRONT; do ceph health mute $code --sticky; done"
+	// The mons may keep an MDS's last report after an election.
+	muteMDSReports = "for code in MDS_SLOW_METADATA_IO MDS_SLOW_REQUEST MDS_ESTIMATED_REPLAY_TIME; do ceph health mute $code --sticky; done"
+)
 
 // soak injects faults. All its choices come from random.
 type soak struct {
@@ -90,7 +92,8 @@ func TestSoak(t *testing.T) {
 	s.ceph.ShortSoak = false
 	s.ceph.Patch = managePodBudgets
 	s.startWriters(t)
-	s.toolboxScript(t, muteLingering)
+	s.toolboxScript(t, muteSlowHeartbeats)
+	s.toolboxScript(t, muteMDSReports)
 
 	operation := s.deck(
 		fault{name: "drain", begin: s.drainNode},
