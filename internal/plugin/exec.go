@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -194,20 +193,22 @@ func PodTroubled(pod *corev1.Pod) bool {
 // Connect opens a connection to the operator of the cluster in namespace. The caller closes it. At the first slow call, the
 // user is told what holds Ceph up.
 func (p *Plugin) Connect(ctx context.Context, namespace string) (*remote.Client, error) {
-	pod, err := p.OperatorPod(ctx, namespace)
-	if err != nil {
-		return nil, err
-	}
+	c, err := remote.Connect(ctx, func(ctx context.Context, in io.Reader, out io.Writer) error {
+		// The pod is looked up for each link, because another may have replaced it.
+		pod, err := p.OperatorPod(ctx, namespace)
+		if err != nil {
+			return err
+		}
 
-	connecting, cancel := context.WithTimeout(ctx, 15*time.Second)
-	defer cancel()
-
-	c, err := remote.Connect(connecting, func(in io.Reader, out io.Writer) error {
 		var stderr bytes.Buffer
-		return withStderr(p.Exec(ctx, pod, OperatorName, []string{"castellan", "plugin", "connect"}, Streams{In: in, Out: out, Err: &stderr}), &stderr)
+		err = p.Exec(ctx, pod, OperatorName, []string{"castellan", "plugin", "connect"}, Streams{In: in, Out: out, Err: &stderr})
+		if err != nil {
+			return fmt.Errorf("connecting to the operator: %w", withStderr(err, &stderr))
+		}
+		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("connecting to the operator: %w", err)
+		return nil, err
 	}
 
 	c.OnSlowCall = sync.OnceFunc(func() { p.printBlockers(context.WithoutCancel(ctx), c.Ceph(namespace), namespace) })

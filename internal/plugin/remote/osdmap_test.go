@@ -48,7 +48,7 @@ func (m *slowMon) do(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.R
 func connectTo(t *testing.T, mon *slowMon) (*ceph.Sharing, *Client) {
 	shared := ceph.NewSharing(ceph.Func(mon.do))
 	server := Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return shared, nil }}
-	client, err := Connect(t.Context(), func(in io.Reader, out io.Writer) error {
+	client, err := Connect(t.Context(), func(_ context.Context, in io.Reader, out io.Writer) error {
 		server.Serve(t.Context(), in, out)
 		return nil
 	})

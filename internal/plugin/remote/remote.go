@@ -190,32 +190,24 @@ func Relay(socket string, in io.Reader, out io.Writer) error {
 const SlowCall = 8 * time.Second
 
 // Client is a connection to the operator. It is safe for concurrent use.
+//
+// A command may outlast the operator's pod, so the first call after a lost link opens another. A call that was under way fails,
+// and is not sent again, because it may have taken effect.
 type Client struct {
 	// OnSlowCall runs beside each call that takes longer than SlowCall. Set it before the connection is used.
 	OnSlowCall func()
 
-	rpc *rpc.Client
+	open func() link
+	mu   sync.Mutex
+	link link
 }
 
-// Connect starts relay, which must lead to a Server, and waits for the first answer. The error is
-// that of relay if it ends before. The connection lasts until Close, or until relay returns.
-func Connect(ctx context.Context, relay func(in io.Reader, out io.Writer) error) (*Client, error) {
-	// The client writes to requests and reads from replies. relay has the other end of each pipe.
-	in, requests := io.Pipe()
-	replies, out := io.Pipe()
-	go func() {
-		err := cmp.Or(relay(in, out), errors.New("the operator closed the connection"))
-		in.CloseWithError(err)
-		out.CloseWithError(err)
-	}()
-
-	c := &Client{OnSlowCall: func() {}, rpc: jsonrpc.NewClient(stream{replies, requests, func() {}})}
-	_, err := c.call[bool](ctx, "Ping", true)
-	if errors.Is(err, rpc.ErrShutdown) {
-		// The relay has already ended. A read from its closed pipe returns the error that says why.
-		_, err = replies.Read(nil)
-	}
-	if err != nil {
+// Connect starts transport, and waits for the first answer. The error is that of transport if it ends before.
+// The connection lasts until Close, or until ctx ends.
+func Connect(ctx context.Context, transport Transport) (*Client, error) {
+	open := func() link { return openLink(ctx, transport) }
+	c := &Client{OnSlowCall: func() {}, open: open, link: open()}
+	if err := c.link.call("Ping", true, new(bool)); err != nil {
 		c.Close()
 		return nil, err
 	}
@@ -223,7 +215,21 @@ func Connect(ctx context.Context, relay func(in io.Reader, out io.Writer) error)
 }
 
 // Close ends the connection.
-func (c *Client) Close() { _ = c.rpc.Close() }
+func (c *Client) Close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_ = c.link.rpc.Close()
+}
+
+// reconnect replaces the link if it has ended, and returns the current one.
+func (c *Client) reconnect() link {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.link.life.Err() != nil {
+		c.link = c.open()
+	}
+	return c.link
+}
 
 // call calls a method of the operator's session, and returns early if ctx ends.
 func (c *Client) call[T any](ctx context.Context, method string, args any) (zero T, _ error) {
@@ -231,7 +237,8 @@ func (c *Client) call[T any](ctx context.Context, method string, args any) (zero
 
 	var reply T
 	done := make(chan error, 1)
-	go func() { done <- c.rpc.Call("Operator."+method, args, &reply) }()
+	link := c.reconnect()
+	go func() { done <- link.call(method, args, &reply) }()
 	select {
 	case err := <-done:
 		return reply, err

@@ -18,7 +18,7 @@ import (
 // A command, a refusal and a missing reply each arrive unchanged through the socket.
 func TestCommandsKeepTheirMeaning(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
-	relay := func(in io.Reader, out io.Writer) error { return Relay(socket, in, out) }
+	relay := func(_ context.Context, in io.Reader, out io.Writer) error { return Relay(socket, in, out) }
 	if _, err := Connect(t.Context(), relay); err == nil || !strings.Contains(err.Error(), "not accepting connections") {
 		t.Fatalf("without an operator the error is %v, want it to say that connections are not accepted", err)
 	}
