@@ -17,7 +17,7 @@ import (
 // the stream until TCP gives up, which takes many minutes.
 const silenceLimit = 15 * time.Second
 
-var errSilent = fmt.Errorf("the operator's pod has not answered for %v", silenceLimit)
+var errSilent = fmt.Errorf("the connection to the operator has been silent for %v: check the API server and the operator's node", silenceLimit)
 
 // Transport carries in to a Server and its replies to out, until either side or ctx ends.
 type Transport func(ctx context.Context, in io.Reader, out io.Writer) error
@@ -36,16 +36,18 @@ func openLink(ctx context.Context, transport Transport) link {
 	// The client writes to requests and reads from replies. transport has the other end of each pipe.
 	in, requests := io.Pipe()
 	replies, out := io.Pipe()
-	go func() { end(cmp.Or(transport(life, in, out), errors.New("the operator closed the connection"))) }()
-
 	silence := time.AfterFunc(silenceLimit, func() { end(errSilent) })
+	go func() {
+		end(cmp.Or(transport(life, upload{in, silence}, out), errors.New("the operator closed the connection")))
+	}()
+
 	context.AfterFunc(life, func() {
 		silence.Stop()
 		in.CloseWithError(context.Cause(life))
 		out.CloseWithError(context.Cause(life))
 	})
 
-	l := link{jsonrpc.NewClient(stream{heard{replies, silence}, requests, func() {}}), life}
+	l := link{jsonrpc.NewClient(stream{download{replies, silence}, requests, func() {}}), life}
 	go l.ping()
 	return l
 }
@@ -66,14 +68,27 @@ func (l link) call(method string, args, reply any) error {
 	return err
 }
 
-// heard restarts the silence timer at each read. Bytes count, not replies, because a large reply holds up those to the pings.
-type heard struct {
+// download restarts the silence timer at each read. Bytes count, not replies, because a large reply holds up those to the pings.
+type download struct {
 	io.Reader
 	silence *time.Timer
 }
 
 // Read implements io.Reader.
-func (h heard) Read(p []byte) (int, error) {
-	h.silence.Reset(silenceLimit)
-	return h.Reader.Read(p)
+func (d download) Read(p []byte) (int, error) {
+	d.silence.Reset(silenceLimit)
+	return d.Reader.Read(p)
+}
+
+// upload restarts the silence timer while a large request moves, because the pings queue behind it.
+type upload download
+
+// Read implements io.Reader.
+func (u upload) Read(p []byte) (int, error) {
+	n, err := u.Reader.Read(p)
+	// Only a full buffer counts, because a dead stream still accepts something as small as a ping.
+	if n == len(p) {
+		u.silence.Reset(silenceLimit)
+	}
+	return n, err
 }

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -55,7 +56,7 @@ func (p *pods) transport(ctx context.Context, in io.Reader, out io.Writer) error
 	})
 
 	server := Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return commander, nil }}
-	go server.Serve(ctx, in, network)
+	go server.Serve(ctx, bufio.NewReaderSize(in, 32<<10), network)
 	for {
 		select {
 		case b := <-sent:
@@ -123,7 +124,7 @@ func TestAPodOnALostNodeIsGivenUp(t *testing.T) {
 		p.nodeLost.Store(true)
 
 		start := time.Now()
-		if got := ask(); !strings.Contains(got, "has not answered") || time.Since(start) > silenceLimit {
+		if got := ask(); !strings.Contains(got, "has been silent") || time.Since(start) > silenceLimit {
 			t.Errorf("got %q after %v, want the silence named within %v", got, time.Since(start), silenceLimit)
 		}
 		if got := ask(); got != "2" {
@@ -143,4 +144,46 @@ func TestSlownessIsNotSilence(t *testing.T) {
 			}
 		})
 	}
+}
+
+// This uses no link, because a ping that waits for the client's mutex would stop the test's clock.
+func TestASlowUploadIsNotSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var silent atomic.Bool
+		silence := time.AfterFunc(silenceLimit, func() { silent.Store(true) })
+		request := upload{strings.NewReader(strings.Repeat("x", 10<<10)), silence}
+		for range 10 {
+			time.Sleep(silenceLimit / 2)
+			_, _ = request.Read(make([]byte, 1<<10))
+		}
+		if silent.Load() {
+			t.Error("the link was given up while the request moved")
+		}
+	})
+}
+
+func TestAClosedClientStaysClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pods
+		client, err := Connect(t.Context(), p.transport)
+		if err != nil {
+			t.Fatal(err)
+		}
+		client.Close()
+		<-client.link.life.Done()
+
+		if _, err := client.Ceph("ns").Mon(t.Context(), ceph.Cmd("status")); err == nil || p.started.Load() != 1 {
+			t.Errorf("the error is %v after %d links, want an error and one link", err, p.started.Load())
+		}
+	})
+}
+
+func TestConnectGivesUpASilentPod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pods
+		p.nodeLost.Store(true)
+		if _, err := Connect(t.Context(), p.transport); !errors.Is(err, errSilent) {
+			t.Errorf("the error is %v, want %v", err, errSilent)
+		}
+	})
 }

@@ -218,6 +218,7 @@ func Connect(ctx context.Context, transport Transport) (*Client, error) {
 func (c *Client) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.open = func() link { return c.link } // so that a late call fails
 	_ = c.link.rpc.Close()
 }
 
