@@ -99,7 +99,7 @@ func (r repairs) damage(t *testing.T, commands map[string]string) {
 	r.kubectl(t, "delete", "pod", "--grace-period=1", "-l", "mon in ("+strings.Join(ids, ",")+")")
 }
 
-// repair kills the plugin once it has printed interruptAt, and runs it again.
+// repair kills the plugin once it has printed interruptAt, and runs it again. The second run of restore-quorum also loses the operator's pod.
 func (r repairs) repair(t *testing.T, line, confirm, interruptAt string, mons ...string) {
 	t.Helper()
 	testlab.Until(t, time.Minute, "the plugin asks for a confirmation", func(ctx context.Context) error {
@@ -111,6 +111,16 @@ func (r repairs) repair(t *testing.T, line, confirm, interruptAt string, mons ..
 	begun := time.Now()
 	for _, until := range []string{interruptAt, "The old store of mon"} {
 		cmd, out := (&replacements{cluster: r.cluster}).plugin(t, strings.Fields(line+" --confirm "+confirm)...)
+		if until != interruptAt && strings.Contains(line, "restore-quorum") {
+			testlab.Until(t, time.Minute, "the repair resumes", func(context.Context) error {
+				return unless(strings.Contains(out.String(), "/4]"), "%s", out.String())
+			})
+			r.sameOperator(t, operator)
+			r.kubectl(t, "delete", "pod", "-l", "app=rook-ceph-operator")
+			r.kubectl(t, "rollout", "status", "deploy/rook-ceph-operator")
+			operator, err = r.operatorProcess(t.Context())
+			noError(t, err)
+		}
 		printed := 0
 		testlab.Until(t, 2*stepTimeout, until, func(context.Context) error {
 			text := out.String()
@@ -133,14 +143,19 @@ func (r repairs) repair(t *testing.T, line, confirm, interruptAt string, mons ..
 		in, _, err := r.quorum(ctx)
 		return errors.Join(err, unless(slices.Equal(in, mons), "%v", in), r.ready(ctx))
 	})
-	if now, err := r.operatorProcess(t.Context()); err != nil || now.pid != operator.pid {
-		t.Errorf("the operator has restarted: %v", err)
-	}
+	r.sameOperator(t, operator)
 	r.kubectl(t, "exec", "deploy/rook-ceph-mon-"+mons[0], "-c", "mon", "--", "sh", "-ec", "ls /var/lib/ceph/mon/*/backup-*/store.db/CURRENT")
 	if strings.Contains(line, "rebuild") {
 		r.restartDrivers(t, "nodeplugin", "ctrlplugin")
 	}
 	r.verify(t)
+}
+
+func (r repairs) sameOperator(t *testing.T, before process) {
+	t.Helper()
+	if now, err := r.operatorProcess(t.Context()); err != nil || now.pid != before.pid {
+		t.Errorf("the operator has restarted: %v", err)
+	}
 }
 
 // restoreQuorum keeps a mon on a host, and gets new ones on PVCs.
