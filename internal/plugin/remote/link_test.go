@@ -187,3 +187,15 @@ func TestConnectGivesUpASilentPod(t *testing.T) {
 		}
 	})
 }
+
+func TestACallOnAnEndedLinkSaysWhyItEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		forbidden := errors.New("forbidden")
+		l := openLink(t.Context(), func(context.Context, io.Reader, io.Writer) error { return forbidden })
+		synctest.Wait()
+
+		if err := l.call("Ping", true, new(bool)); !errors.Is(err, forbidden) {
+			t.Errorf("the error is %v, want %v", err, forbidden)
+		}
+	})
+}
